@@ -134,3 +134,9 @@ def test_a_peer_counts_only_with_the_right_verdict(peer: str, result: str, monke
     )
     invocation = CliRunner().invoke(checker.main, ["--quick", "--only", "ordinary", "--peer", peer])
     assert invocation.output.rstrip().endswith(result)
+
+
+@pytest.mark.parametrize("kind", ["kv", "cas", "unique"])
+def test_a_wrong_read_makes_an_ordinary_history_invalid(kind: str, tmp_path: Path) -> None:
+    path = ordinary.history_file(clients.Load(kind, 600, keys=2, clients=4, wrong=True), 1, tmp_path)
+    assert splitbrain.check(path).validity == "invalid"

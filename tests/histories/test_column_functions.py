@@ -74,3 +74,15 @@ def test_selections_of_rows_are_the_same_in_native_code_and_in_python(monkeypatc
     found = [*map(results, range(100))]
     monkeypatch.setattr(column_functions, "NATIVE", False)
     assert found == [*map(results, range(100))]
+
+
+@pytest.mark.parametrize("bits", [1, 8, 20, 63])
+@pytest.mark.parametrize("size", [0, 1, 300])
+def test_native_and_python_functions_of_times_agree(bits: int, size: int) -> None:
+    random = Random(bits)
+    choices = [-(2**bits), 2**bits - 1, *(random.randrange(-(2**bits), 2**bits) for _ in range(50))]
+    starts, ends = (array("q", random.choices(choices, k=size)) for _ in range(2))
+    native_and_python_result(lambda: column_functions.rows_by_time(starts))
+    native_and_python_result(lambda: column_functions.time_range(starts))
+    native_and_python_result(lambda: column_functions.time_differences(ends, starts))
+    assert column_functions.sorted_times(starts, ends).tolist() == sorted(starts + ends)
