@@ -10,6 +10,7 @@ from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Collection, Hashable, Iterator, Sequence
 from dataclasses import replace
+from functools import cache
 from itertools import islice
 from math import inf
 from operator import attrgetter
@@ -123,6 +124,7 @@ def _losses_in_string(
         split, _ = splitters(writers)  # `split("ac")` returns the written texts, ["a", "c"].
     except InapplicableError:
         return
+    split = cache(split)  # Many reads return the same text, and both loops need its parts.
     writes = [operation for operation in attempts if operation.outcome == "ok"]
     reads = [operation for operation in operations if operation.f != "put" and isinstance(operation.output, str)]
 

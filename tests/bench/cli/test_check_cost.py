@@ -73,7 +73,7 @@ def test_no_output_needs_an_object_per_operation(
     path = invalid_file(tmp_path, kind, result, position)
     assert "k0" in splitbrain.check(path).explain()
     assert cli("check", path).exit_code == 1
-    assert 0 < len(created) < LENGTH / 50, "the invalid key, and a sample of 200 operations"
+    assert 0 < len(created) < LENGTH / 50, "the invalid key, and the first few operations"
 
     assert cli("check", path, "--json", "--report", str(tmp_path / "report.html")).exit_code == 1
     assert len(created) < LENGTH / 10, "the report lists the operations around the violation"
