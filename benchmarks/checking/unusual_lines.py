@@ -22,7 +22,7 @@ from checker_suite.notations import Record, edn_lines, json_lines
 
 CLIENTS: Final = 10
 TIMEOUT_SHARE: Final = 0.005
-LIMITS: Final = {"time": 2.5, "memory": 2, "growth": 13, "peer": 1.3, "report": 3}
+LIMITS: Final = {"time": 2.5, "memory": 2, "growth": 13, "peer": 1.3, "report": 2}
 
 
 class Case(NamedTuple):
