@@ -89,15 +89,19 @@ def _losses_in_register(
     for each in completed:
         readers[access(each).reads].append(each)
     sources: defaultdict[Hashable, list[Operation]] = defaultdict(list)
-    for operation in operations:  # A failed write counts too, because it would be another explanation.
+    # A failed write counts too, because it would be another explanation.
+    for operation in sorted(operations, key=attrgetter("call")):
         sources[access(weakened(operation) if operation.outcome == "fail" else operation).writes].append(operation)
+
+    slowest_sources = cache(lambda value: _slowest_of_prefixes(sources[value]))
 
     updates = (write for write in writes if access(write).reads is not ANY)
     for update in updates:
         if clock.spent():
             return
         old_value = access(update).reads
-        possible_sources = [each for each in sources[old_value] if each is not update and not update.precedes(each)]
+        begun = bisect_right(sources[old_value], _return_position(update), key=attrgetter("call"))
+        possible_sources = [each for each in slowest_sources(old_value)[begun] if each is not update]
         # Find the position by which the old value was written. A single source took effect before any reader returned.
         # Of several sources, the slowest counts. Without any, it is the initial value.
         if len(possible_sources) == 1 and old_value != canonical(model.initial):
@@ -107,9 +111,21 @@ def _losses_in_register(
 
         # A write between that position and the update is lost, unless its value was still read later.
         for write in reversed(_writes_between(writes, old_value_position, update)):
-            if all(reader.precedes(update) for reader in readers[access(write).writes]):
+            if all(reader.precedes(update) for reader in reversed(readers[access(write).writes])):
                 yield write, update
                 break
+
+
+def _slowest_of_prefixes(writes: Sequence[Operation]) -> list[list[Operation]]:
+    """For each n, return the three of the first n writes that returned last.
+
+    Scanning all writes of a repeated value for each update would take quadratic time. Three still tell one source
+    from several if one of them is the update itself, as in `cas 1 → 1`.
+    """
+    prefixes: list[list[Operation]] = [[]]
+    for write in writes:
+        prefixes.append(sorted([*prefixes[-1], write], key=_return_position)[-3:])
+    return prefixes
 
 
 def _losses_in_string(
