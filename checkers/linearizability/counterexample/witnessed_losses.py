@@ -10,6 +10,7 @@ from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Collection, Hashable, Iterator, Sequence
 from dataclasses import replace
+from functools import cache
 from itertools import islice
 from math import inf
 from operator import attrgetter
@@ -19,6 +20,7 @@ from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
 from ...models.model import ANY, UNNAMED, Model
+from ...models.partitions import on_objects
 from ...models.stale_or_lost import LOST, MAYBE_STALE
 from ...models.step_kinds import kind_of
 from ...models.values import canonical
@@ -30,7 +32,7 @@ from ..remaining_budget import Deadline
 from .find import from_named_conflict
 
 MAX_OPERATIONS: Final = 200_000
-"""In a larger history, creating the `Operation` objects for this search would take longer than the check."""
+"""In a larger history, creating the `Operation` objects for this search can take longer than the check."""
 MAX_ATTEMPTS: Final = 3  # Suspected losses to verify per key.
 
 
@@ -68,11 +70,7 @@ def _search(model: Model, history: History, keys: Collection[Value], clock: Dead
         losses = _losses_in_register
     else:
         return None
-    objects: dict[Value, list[Operation]] = {key: [] for key in keys}
-    for operation in history.operations:
-        # Operations on other keys are discarded.
-        objects.get(model.partition(operation), []).append(operation)
-    for operations in objects.values():
+    for operations in on_objects(model, history, keys).values():
         for witnesses in islice(losses(model, operations, clock), MAX_ATTEMPTS):
             if evidence := evidence_of_loss(model, operations, witnesses, clock):
                 return evidence
@@ -91,15 +89,19 @@ def _losses_in_register(
     for each in completed:
         readers[access(each).reads].append(each)
     sources: defaultdict[Hashable, list[Operation]] = defaultdict(list)
-    for operation in operations:  # A failed write counts too, because it would be another explanation.
+    # A failed write counts too, because it would be another explanation.
+    for operation in sorted(operations, key=attrgetter("call")):
         sources[access(weakened(operation) if operation.outcome == "fail" else operation).writes].append(operation)
+
+    slowest_sources = cache(lambda value: _slowest_of_prefixes(sources[value]))
 
     updates = (write for write in writes if access(write).reads is not ANY)
     for update in updates:
         if clock.spent():
             return
         old_value = access(update).reads
-        possible_sources = [each for each in sources[old_value] if each is not update and not update.precedes(each)]
+        begun = bisect_right(sources[old_value], _return_position(update), key=attrgetter("call"))
+        possible_sources = [each for each in slowest_sources(old_value)[begun] if each is not update]
         # Find the position by which the old value was written. A single source took effect before any reader returned.
         # Of several sources, the slowest counts. Without any, it is the initial value.
         if len(possible_sources) == 1 and old_value != canonical(model.initial):
@@ -109,9 +111,21 @@ def _losses_in_register(
 
         # A write between that position and the update is lost, unless its value was still read later.
         for write in reversed(_writes_between(writes, old_value_position, update)):
-            if all(reader.precedes(update) for reader in readers[access(write).writes]):
+            if all(reader.precedes(update) for reader in reversed(readers[access(write).writes])):
                 yield write, update
                 break
+
+
+def _slowest_of_prefixes(writes: Sequence[Operation]) -> list[list[Operation]]:
+    """For each n, return the three of the first n writes that returned last.
+
+    Scanning all writes of a repeated value for each update would take quadratic time. Three still tell one source
+    from several if one of them is the update itself, as in `cas 1 → 1`.
+    """
+    prefixes: list[list[Operation]] = [[]]
+    for write in writes:
+        prefixes.append(sorted([*prefixes[-1], write], key=_return_position)[-3:])
+    return prefixes
 
 
 def _losses_in_string(
@@ -126,6 +140,7 @@ def _losses_in_string(
         split, _ = splitters(writers)  # `split("ac")` returns the written texts, ["a", "c"].
     except InapplicableError:
         return
+    split = cache(split)  # Many reads return the same text, and both loops need its parts.
     writes = [operation for operation in attempts if operation.outcome == "ok"]
     reads = [operation for operation in operations if operation.f != "put" and isinstance(operation.output, str)]
 
