@@ -145,7 +145,7 @@ def test_a_fault_that_only_the_exact_run_needs_is_required_with_a_timing_note():
     trials = SimpleNamespace(requires=lambda effect: results[effect.unit])
     trace = with_tested_faults(Trace(format=1, nodes=(), events=events, total=3), effects, trials)
     assert labels(trace) == ["Required faults", "Timing", "Also fails without"]
-    assert trace.conclusions.fields[0].value.count("partition") == 2
+    assert trace.conclusions.fields[0].value == "2 × partition at 0.0 ms"
     assert trace.conclusions.required_faults == tuple(event.fault for event in selected(trace, IMPORTANT)) == (0, 1)
 
 

@@ -141,4 +141,4 @@ def test_concurrent_reads_are_counted_instead_of_listed():
     ]
     lines = check(records, "cas-register").explain().splitlines()
     rows = lines[lines.index("16 concurrent operations are not shown.") + 1 :]
-    assert [row.removeprefix(">").split()[4] for row in rows] == ["write", "compare-and-set", *["read"] * 4]
+    assert [row.removeprefix(">").split()[4] for row in rows] == ["write", "cas", *["read"] * 4]
