@@ -18,6 +18,9 @@ from .operation import Operation, Value
 READS: Final = frozenset({"read", "get"})
 """Operations whose relevant value is the output. For all others, it is the input."""
 
+SELECTIONS_PER_REPORT: Final = 8
+"""Roughly how often a report selects the operations of the invalid key."""
+
 
 def indexes_of(history: History) -> Sequence[int]:
     """Return the `index` of the operation in each row."""
@@ -65,8 +68,8 @@ def rows_on(history: History, keys: Iterable[Value]) -> "array[int]":
 
 
 def at_rows(history: History, rows: Sequence[int]) -> tuple[Operation, ...]:
-    """Like `history.at`. For most of a history, it creates all operations, because the history caches only these."""
-    if 2 * len(rows) > len(history):
+    """Like `history.at`. A large selection creates all operations, because the history caches only these."""
+    if SELECTIONS_PER_REPORT * len(rows) > len(history):
         return tuple(map(history.operations.__getitem__, rows))
     return history.at(rows)
 

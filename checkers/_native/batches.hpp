@@ -51,11 +51,14 @@ private:
     void decide_remaining(size_t threads, Meter& meter, Decisions& decisions) {
         const size_t first = next_batch_;
         const uint64_t bytes_per_thread = meter.max_bytes() / threads;
+        // Only the calling thread watches the clock and Ctrl-C. It passes a limit on instead of throwing, so that the
+        // other threads return the decisions that they have made.
+        std::atomic<StopReason> reason{meter.stop_reason()};
+        const auto poll = [&] { reason = meter.stop_reason(); };
         const auto produce = [&](Task task) {
-            // Only the calling thread watches the clock and Ctrl-C. When it stops, the other tasks are cancelled.
             const auto poll_stop = [&] {
-                if (task.is_on_calling_thread) return meter.stop_reason();
-                return task.is_cancelled ? StopReason::stopped : StopReason::none;
+                if (task.is_on_calling_thread) poll();
+                return task.is_cancelled ? StopReason::stopped : reason.load();
             };
             return decide_batch(batches_[first + task.index], Meter(poll_stop, bytes_per_thread));
         };
@@ -65,12 +68,13 @@ private:
             if (result.reason != StopReason::none) throw LimitReached{result.reason};
             ++next_batch_;
         };
-        run_in_order(batches_.size() - first, {threads, [&] { meter.check_limits(); }}, produce, consume);
+        run_in_order(batches_.size() - first, {threads, poll}, produce, consume);
     }
 
     BatchResult decide_batch(const std::vector<KeyRows>& batch, Meter meter) const {
         BatchResult result;
         try {
+            meter.check_limits();
             for (const KeyRows& key : batch) decide_(key, result.decisions, meter);
         } catch (const LimitReached& reached) {
             result.reason = reached.reason;

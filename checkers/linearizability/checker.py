@@ -250,6 +250,9 @@ def _search_further(
             pool.shutdown(cancel_futures=True)
             raise
         results.update((key, future.result()) for key, future in zip(undecided, futures, strict=True))
+    for key in undecided:  # More cores must not cost a verdict, so a key that needs all the memory gets it.
+        if results[key].limit is StopReason.MEMORY and not clock.spent():
+            results[key] = _decide_key(model, key, relevant_by_key[key], clock.left(), engine, clock.budget.stop)
 
 
 def _decide_key(

@@ -9,13 +9,15 @@ from checker_suite.clients import Load, records
 from thread_counts import repeat_until_interrupted, result_for_any_thread_count, thread_count
 
 from splitbrain.checkers.checker import Budget
+from splitbrain.checkers.linearizability import checker
 from splitbrain.checkers.linearizability.checker import linearizable
 from splitbrain.checkers.linearizability.columnar_pass import check_columns
 from splitbrain.checkers.linearizability.engines import kernel
-from splitbrain.checkers.linearizability.engines.meter import Limits
+from splitbrain.checkers.linearizability.engines.engine import EngineResult
+from splitbrain.checkers.linearizability.engines.meter import Limits, StopReason
 from splitbrain.checkers.linearizability.engines.objects import objects
 from splitbrain.checkers.linearizability.engines.registers import registers
-from splitbrain.checkers.linearizability.remaining_budget import UNLIMITED
+from splitbrain.checkers.linearizability.remaining_budget import UNLIMITED, Deadline
 from splitbrain.checkers.models.catalogue import model_of
 from splitbrain.checkers.verdict import Validity
 from splitbrain.histories import general_reader
@@ -82,6 +84,20 @@ def test_a_time_limit_changes_no_decision(kind: str) -> None:
             decided = decisions(kind, Limits(seconds=seconds))
         assert all(each.valid is None or each == expected for each, expected in zip(decided, complete, strict=False))
         assert seconds or not decided
+
+
+def test_a_hard_key_gets_all_the_memory_if_its_share_is_too_small(monkeypatch: pytest.MonkeyPatch) -> None:
+    def decide(model, operations, budget, engine, stop):
+        has_room = budget.bytes > 2**29
+        return EngineResult(Validity.INVALID) if has_room else EngineResult(Validity.UNKNOWN, limit=StopReason.MEMORY)
+
+    monkeypatch.setattr(checker, "decide", decide)
+    monkeypatch.setattr(checker, "cores", lambda: 8)
+    results = dict.fromkeys("xyz", EngineResult(Validity.UNKNOWN))
+    checker._search_further(
+        model_of("kv"), dict.fromkeys("xyz", ()), results, Deadline(Budget(None, bytes=2**30)), None
+    )
+    assert {result.validity for result in results.values()} == {Validity.INVALID}
 
 
 def test_an_interrupt_ends_searches_that_have_no_limit() -> None:
