@@ -41,7 +41,6 @@ def _capture_report(page: Page, runs: Path) -> None:
     def open_tab(name: str) -> None:
         report.get_by_role("tab", name=name, exact=True).click()
 
-    report.locator(".event-row", has_text="= 1; sends Reply").first.click()
     report.locator(".details").get_by_text("replicate", exact=True).first.dispatch_event("click")
     _capture(page, "trace", height=930)
     open_tab("State")
