@@ -72,7 +72,7 @@ def test_tutorial_transcripts_match_the_text() -> None:
 @pytest.mark.parametrize(
     ("page", "lines"),
     [
-        ("../README.md", ("30 passed", ".* s1 → s2 +dropped Forward", ".*y: 1 → unset", "INVALID  lost write")),
+        ("../README.md", ("30 passed", ".* s1 → s2 +dropped Forward", ".*y: 2 → unset", "INVALID  lost write")),
         (
             "tutorial/stores.md",
             (
@@ -80,15 +80,16 @@ def test_tutorial_transcripts_match_the_text() -> None:
                 "VALID",
                 r".*lost write \(seed 5\)",
                 "3 new failure groups: 7 passed, 3 failed",
-                " +31.0 .*partition {c0, s1} / {s2, vs}",
-                " +33.7 .*dropped Forward",
-                " +129.9 .*backup → primary",
-                " +133.7 .*write x value=3 +sends Reply",
-                " +220.0 .*x: 2 → 4",
+                " +80.0 .*partition {c0, s1} / {s2, vs}",
+                " +80.8 .*dropped Forward",
+                " +183.8 .*write x value=3 +sends Reply",
+                " +204.4 .*backup → primary",
+                " +367.4 .*x: 2 → 4",
                 "INVALID  lost write",
                 r" +\* +106 +elif msg.operation == newest:",
                 "1 failed",
                 "1 passed",
+                "The recorded failure is gone",
                 "3 failure groups resolved",
             ),
         ),
@@ -96,7 +97,10 @@ def test_tutorial_transcripts_match_the_text() -> None:
         ("how-to/bundled.md", ("VALID", ".* pause", "INVALID +invariant", "INVALID +stale read")),
         ("how-to/campaigns.md", (".*paxos: stale read", "3 new", "sharded +lost write")),
         ("how-to/liveness.md", (".*PutOk ×20 +no change", ".*acks={}", "INVALID  liveness")),
-        ("how-to/failures.md", (".*partition {s1} / {s2, vs}", ".*dropped Forward", ".*AnswersFirst.replicate")),
+        (
+            "how-to/failures.md",
+            (".*partition {s1} / {s2}", ".*dropped Forward", ".*partition {s1} / {vs}", ".*AnswersFirst.replicate"),
+        ),
     ],
 )
 def test_transcripts_support_the_text_around_them(page: str, lines: tuple[str, ...]) -> None:

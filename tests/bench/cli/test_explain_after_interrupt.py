@@ -1,5 +1,6 @@
 """Ctrl-C leaves the shrunk run without a trace, so `explain` must continue from there."""
 
+import re
 from pathlib import Path
 
 import pytest
@@ -49,4 +50,4 @@ def test_explain_shows_the_code_after_ctrl_c_during_shrinking(arrange, tmp_path,
 
     assert command(["explain", *SHRINKING]) == 1
     assert (SHRUNK / TRACE).exists()
-    assert "def on_" in capsys.readouterr().out
+    assert re.search(r"\.on_\w+  \(\* ran at .*\n  \* +\d+ ", capsys.readouterr().out)

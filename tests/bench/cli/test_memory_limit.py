@@ -46,6 +46,6 @@ def test_out_of_memory_is_not_mistaken_for_an_invalid_field_mapping(monkeypatch)
     def exhausted(*_):
         raise MemoryError
 
-    monkeypatch.setattr(general_reader, "plain_history", exhausted)
+    monkeypatch.setattr(general_reader, "_read_third_party", exhausted)
     with pytest.raises(MemoryError):
         splitbrain.check(history)

@@ -1,6 +1,7 @@
 """A run that is about to be shrunk gets a short trace, and a full one if shrinking finds nothing."""
 
 import json
+import re
 from pathlib import Path
 
 import pytest
@@ -60,4 +61,4 @@ def test_ctrl_c_before_the_first_attempt_leaves_a_report_with_a_trace(arguments,
     assert (LATEST / "report.html").exists()
     capsys.readouterr()
     assert command(["explain", "--no-shrink"]) == 1
-    assert "def on_" in capsys.readouterr().out
+    assert re.search(r"\.on_\w+  \(\* ran at .*\n  \* +\d+ ", capsys.readouterr().out)
