@@ -125,7 +125,7 @@ class Replay:
 def outcome_lines(replay: Replay) -> Iterator[Line]:
     """Yield the lines that follow the replay's verdict."""
     is_expected = replay.had_failure and replay.is_edited and replay.has_same_events is not None
-    if not is_expected or (replay.has_same_events and replay.result.found_by):
+    if not is_expected or replay.result.found_by:
         yield from map(Line, _comparison(replay).splitlines())
     yield from _failure_lines(replay)
     if replay.confirmation:

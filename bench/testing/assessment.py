@@ -15,6 +15,7 @@ from splitbrain.reports.model.failure import Failure, failure_of
 from splitbrain.reports.model.pass_rule import as_unconfirmed, blocks_pass
 from splitbrain.reports.model.setup_codes import PARTIAL_WORKLOAD
 
+from ..checking.inconclusive import UNTESTED_FAULT_CODES
 from ..definition.test import Test
 from ..investigation import Investigation
 from ..run import RunResult, run
@@ -66,7 +67,7 @@ def assess(result: RunResult, is_guarded: Callable[[Failure], bool] | None = Non
     if problem := _why_untested([result, *passed], lost_trigger):
         reason = f"this test no longer tests anything, because {problem}: {SEARCH_AGAIN}"
         return Assessment("inconclusive", result, reason, passed)
-    if result.grade in UNTESTED_GRADES and any(variant.grade == "valid" for variant in passed):
+    if result.record.reason_code in UNTESTED_FAULT_CODES and any(variant.grade == "valid" for variant in passed):
         return Assessment("passed", result, variants=passed, lost_trigger=lost_trigger)
     return replace(_by_verdict(result), variants=passed, lost_trigger=lost_trigger)
 
