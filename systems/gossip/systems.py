@@ -9,12 +9,12 @@ from splitbrain.support.units import SECOND
 from ..node import Node
 from ..own_server import Client
 from ..system import Bug, Deployment, FaultModel, System, Tolerance, everyone
+from ..topology import Neighbours, tree
 from . import bugs
 from .broadcast import Broadcast
 from .ids import Generator
 from .kafka import Log
 from .merging import Counter
-from .topology import Neighbours, tree
 
 TREE_CHILDREN = 2
 

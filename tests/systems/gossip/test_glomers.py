@@ -10,7 +10,7 @@ from clusters.cluster import MS, Cluster
 from splitbrain.bench.runtimes.simulated import NetworkProfile
 from splitbrain.systems.gossip import broadcast, counters, kafka, unique_ids
 from splitbrain.systems.gossip.systems import spreading
-from splitbrain.systems.gossip.topology import TOPOLOGIES, Neighbours, star, total, tree
+from splitbrain.systems.topology import TOPOLOGIES, Neighbours, star, total, tree
 
 SLOW = NetworkProfile(fastest=100 * MS, slowest=100 * MS)
 """Every message takes a tenth of a second, as in parts 3d and 3e."""

@@ -12,9 +12,9 @@ def line(names: Sequence[str]) -> Neighbours:
     return _from_links(names, [(number, number + 1) for number in range(len(names) - 1)])
 
 
-def grid(names: Sequence[str]) -> Neighbours:
-    """Arrange the servers in a roughly square grid, with horizontal and vertical links."""
-    width = max(1, isqrt(len(names)))
+def grid(names: Sequence[str], width: int | None = None) -> Neighbours:
+    """Arrange the servers in a grid with horizontal and vertical links. By default, it is roughly square."""
+    width = width or max(1, isqrt(len(names)))
     right = [(number, number + 1) for number in range(len(names) - 1) if (number + 1) % width]
     below = [(number, number + width) for number in range(len(names) - width)]
     return _from_links(names, right + below)
