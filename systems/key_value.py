@@ -49,29 +49,11 @@ class NotLeader(Message):
     leader: str | None
 
 
-class Store:
-    """The values by key, and the duplicate table, which holds the reply to each client's latest request.
-
-    A client has one pending request at a time, with increasing numbers, so one reply per client is enough for
-    at-most-once execution.
-    """
+class Values:
+    """The values by key. Subclasses add `apply`, which also updates a duplicate table."""
 
     def __init__(self) -> None:
         self.data: dict[Scalar, Scalar] = {}
-        self.replies: dict[str, Reply] = {}
-
-    def newest(self, client: str) -> int:
-        """Return the number of the client's latest executed request, or -1."""
-        reply = self.replies.get(client)
-        return -1 if reply is None else reply.number
-
-    def apply(self, command: Command) -> Output:
-        """Execute the command unless it is a duplicate or outdated. Return the client's latest output."""
-        client, number, f, key, value, expected = command
-        reply = self.replies.get(client)
-        if reply is None or reply.number < number:
-            reply = self.replies[client] = Reply(number, self.execute(f, key, value, expected))
-        return reply.output
 
     def execute(self, f: str, key: Scalar, value: Scalar, expected: Scalar) -> Scalar:
         """Execute an operation and return its output, without checking for duplicates."""
@@ -95,6 +77,31 @@ class Store:
                 self.data[key] = appended = f"{self.data.get(key, '')}{value}"
                 return appended
         raise ValueError(f"the store has no operation {f}")
+
+
+class Store(Values):
+    """The values by key, and the duplicate table, which holds the reply to each client's latest request.
+
+    A client has one pending request at a time, with increasing numbers, so one reply per client is enough for
+    at-most-once execution.
+    """
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.replies: dict[str, Reply] = {}
+
+    def newest(self, client: str) -> int:
+        """Return the number of the client's latest executed request, or -1."""
+        reply = self.replies.get(client)
+        return -1 if reply is None else reply.number
+
+    def apply(self, command: Command) -> Output:
+        """Execute the command unless it is a duplicate or outdated. Return the client's latest output."""
+        client, number, f, key, value, expected = command
+        reply = self.replies.get(client)
+        if reply is None or reply.number < number:
+            reply = self.replies[client] = Reply(number, self.execute(f, key, value, expected))
+        return reply.output
 
     def snapshot(self) -> Snapshot:
         """The values and the duplicate table."""

@@ -51,7 +51,7 @@ class BackupReads(Server):
 
     def on_Request(self, ctx: Context, src: str, msg: Request) -> None:
         if self.view.backup == self.me and msg.f in READS:
-            ctx.send(src, Reply(msg.operation, self.store.apply(msg)))
+            ctx.send(src, Reply(msg.operation, self.store.execute(msg.f, msg.key, msg.value, msg.expected)))
         else:
             super().on_Request(ctx, src, msg)
 
@@ -119,7 +119,7 @@ class FollowsAnyView(Server):
 
     def on_Forward(self, ctx: Context, src: str, msg: Forward) -> None:
         if self.view.number > msg.view:
-            self.store.execute(msg.client, msg.request)
+            self.store.apply(msg.client, msg.request)
             ctx.send(src, Accept(msg.view, msg.sequence))
         else:
             super().on_Forward(ctx, src, msg)
@@ -131,7 +131,7 @@ class FollowsInAnyOrder(Server):
     def follow(self, forward: Forward) -> None:
         if forward.sequence > self.sequence:
             self.sequence = forward.sequence
-            self.store.execute(forward.client, forward.request)
+            self.store.apply(forward.client, forward.request)
 
 
 class SameAfterRestart(Server):

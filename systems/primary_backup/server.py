@@ -101,7 +101,7 @@ class Server(Node):
         newest = self.newest(src)
         if msg.operation > newest:
             self.sequence += 1
-            self.store.execute(src, msg)
+            self.store.apply(src, msg)
             self.replicate(ctx, src, msg)
         elif msg.operation == newest and not self.holds(src, newest):
             self.answer(ctx, src, newest)
@@ -189,4 +189,4 @@ class Server(Node):
             self.early[forward.sequence] = forward
         while (following := self.early.pop(self.sequence + 1, None)) is not None:
             self.sequence += 1
-            self.store.execute(following.client, following.request)
+            self.store.apply(following.client, following.request)
