@@ -28,6 +28,7 @@ from splitbrain.support.advice import TIME_OPTION
 
 from .checker import Budget
 from .linearizability.remaining_budget import Deadline
+from .self_overlaps import self_overlaps
 from .verdict import Validity, Verdict
 
 C = TypeVar("C")
@@ -79,16 +80,11 @@ def first_processes(history: History) -> dict[int, int]:
     """
     client_of = dict(history.labels.clients)
     first: dict[int | str, int] = {}
-    last_completed: dict[int | str, Operation] = {}
-    overlapping = set()
     for operation in history:
         client = client_of.setdefault(operation.process, operation.process)
         first.setdefault(client, operation.process)
-        previous = last_completed.get(client, operation)
-        if previous.process != operation.process and not previous.precedes(operation):
-            overlapping.add(client)
-        if operation.return_ is not None:
-            last_completed[client] = operation
+    overlaps = self_overlaps(history, client_of, is_awaited=lambda operation: operation.return_ is not None)
+    overlapping = {client_of[operation.process] for operation in overlaps}
     return {process: first.get(client, process) for process, client in client_of.items() if client not in overlapping}
 
 

@@ -17,7 +17,6 @@ from msgspec import Struct
 
 from splitbrain.errors import UsageError
 from splitbrain.histories.history import History
-from splitbrain.histories.operation import Operation
 from splitbrain.support.advice import spelled
 from splitbrain.support.garbage_collection import without_collector
 
@@ -26,6 +25,7 @@ from ..linearizability import linearizable
 from ..models.model import Model
 from ..orders.version_graph import ALL_GUARANTEES, Guarantee, version_graph
 from ..orders.versions import Versions, versions
+from ..self_overlaps import self_overlaps
 from ..signatures import Signature, Signatures
 from ..verdict import Validity, Verdict
 from .ambiguous_reads import Finding, decide, violation
@@ -133,13 +133,8 @@ class _Consistency(Struct, frozen=True):
 
 def _has_quick_linearization(model: Model, history: History, budget: Budget) -> bool:
     """Look for a sequential order that also respects real time, which narrows the search greatly."""
-    last_successes: dict[int, Operation] = {}
-    for operation in history:
-        previous = last_successes.get(operation.process)
-        if previous is not None and not previous.precedes(operation):
-            return False  # Real time does not imply this process's order.
-        if operation.outcome == "ok":
-            last_successes[operation.process] = operation
+    if any(self_overlaps(history, client_of={})):
+        return False  # Real time does not imply each process's order.
     # Keep ties as listed. Reordering them for each key separately need not give one order of all keys.
     listed = History().with_operations(history)
     configurations = min(_QUICK_CONFIGURATIONS, budget.configurations or _QUICK_CONFIGURATIONS)

@@ -15,8 +15,9 @@ from typing import Final
 from msgspec.structs import replace
 
 from splitbrain.histories.history import History
-from splitbrain.histories.operation import Operation
 from splitbrain.support.advice import spelled
+
+from ..self_overlaps import self_overlaps
 
 SPLIT_SESSIONS_REASON: Final = (
     "it holds only if a client begins a new session after an unknown outcome or overlapping operations: "
@@ -60,13 +61,10 @@ def rejoin_sessions(history: History) -> History | None:
     client_of = dict(history.labels.clients)
     new_processes = count()
     session_of = defaultdict[int | str, int](new_processes.__next__)
-    last_success: dict[int | str, Operation] = {}
+    overlapping = {operation.index for operation in self_overlaps(history, client_of)}
     operations = []
     for operation in history:
         client = client_of.get(operation.process, operation.process)
-        previous = last_success.get(client)
-        joins = operation.outcome != "fail" and (previous is None or previous.precedes(operation))
+        joins = operation.outcome != "fail" and operation.index not in overlapping
         operations.append(replace(operation, process=session_of[client] if joins else next(new_processes)))
-        if joins and operation.outcome == "ok":
-            last_success[client] = operation
     return history.with_operations(operations)
