@@ -5,6 +5,8 @@ import re
 from pathlib import Path
 from typing import Final
 
+from splitbrain.support.elf import ELF_MAGIC
+
 HEADER_BYTES: Final = 16_384
 
 VERSION_CONTROL: Final = frozenset((".git", ".hg", ".svn", ".bzr", ".jj", "_darcs", "CVS"))
@@ -25,7 +27,7 @@ _CODE_FILE: Final = re.compile(
     r"|jar|class|beam|wasm|dll|exe|dylib)"
 )
 _PRIVATE_KEY: Final = re.compile(rb"-----BEGIN [A-Z ]*PRIVATE KEY( BLOCK)?-----")
-_PROGRAM_HEADERS: Final = (b"\x7fELF", b"#!")
+_PROGRAM_HEADERS: Final = (ELF_MAGIC, b"#!")
 
 
 def is_likely_secret(path: Path) -> bool:

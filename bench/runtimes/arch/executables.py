@@ -3,10 +3,10 @@
 from typing import Final
 
 from splitbrain.errors import UsageError
+from splitbrain.support.elf import ELF_MAGIC
 
 from .host import ARCHITECTURES, architecture_label, host_architecture, host_architecture_name
 
-_ELF_MAGIC: Final = b"\x7fELF"
 _MACH_O_MAGIC: Final = b"\xcf\xfa\xed\xfe"
 _E_MACHINE: Final = slice(18, 20)
 
@@ -26,7 +26,7 @@ def require_host_executable(path: str) -> None:
 def _foreign_target(header: bytes) -> str:
     if header.startswith(_MACH_O_MAGIC):
         return "macOS"
-    if not header.startswith(_ELF_MAGIC):
+    if not header.startswith(ELF_MAGIC):
         return ""
     labels = {each.elf_machine: each.label for each in ARCHITECTURES if each != host_architecture()}
     return labels.get(int.from_bytes(header[_E_MACHINE], "little"), "")

@@ -8,6 +8,8 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Final
 
+from splitbrain.support.elf import ELF_MAGIC
+
 FIXED_VARIABLES: Final[Mapping[str, str]] = {
     "LANG": "C.UTF-8",
     "TZ": "UTC",
@@ -127,7 +129,7 @@ def _may_need(program: str, pattern: bytes) -> bool:
         open(program, "rb") as file,
         mmap.mmap(file.fileno(), 0, mmap.MAP_PRIVATE) as text,
     ):
-        if text[:4] == b"\x7fELF" and os.path.basename(program) not in SHELLS:
+        if text[:4] == ELF_MAGIC and os.path.basename(program) not in SHELLS:
             start = text[:8192]
             return re.search(pattern, start if _GO_ELF_NOTE in start else text) is not None
     return True

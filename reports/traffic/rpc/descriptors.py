@@ -14,6 +14,8 @@ from google.protobuf import descriptor_pool
 from google.protobuf.descriptor_pb2 import FileDescriptorProto
 from google.protobuf.message import DecodeError
 
+from splitbrain.support.elf import ELF_MAGIC
+
 MAX_DESCRIPTORS: Final = 2_000
 MAX_DESCRIPTOR_BYTES: Final = 1 << 20
 
@@ -60,7 +62,7 @@ def _in_file(path: str) -> Iterator[FileDescriptorProto]:
             for node in ast.walk(ast.parse(file.read())):
                 if isinstance(node, ast.Constant) and isinstance(node.value, bytes):
                     yield from _in_bytes(node.value)
-        elif file.read(4) == b"\x7fELF":
+        elif file.read(4) == ELF_MAGIC:
             yield from _in_program(mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ))
 
 

@@ -3,20 +3,16 @@
 import os
 import shutil
 import stat
-import struct
 import sys
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from pathlib import Path
 from typing import BinaryIO, Final
 
 from splitbrain.errors import UsageError
 
-_E_PHOFF, _E_SHOFF, _E_PHENTSIZE, _E_SHENTSIZE, _E_SHSTRNDX = 32, 40, 54, 58, 62
-"""The offsets of fields in a 64-bit ELF header; see elf(5)."""
-_PT_INTERP: Final = 3
 _MAX_INTERPRETER_DEPTH: Final = 8
 """How many interpreters of scripts are followed."""
-_BYTE_ORDERS: Final = {1: "<", 2: ">"}
+_GO_SECTIONS: Final = (".go.buildinfo", ".note.go.buildid")
 
 
 def objection(program: str) -> str:
@@ -58,17 +54,22 @@ def _interpreter_of_script(file: BinaryIO) -> str:
 
 
 def _why_binary_is_unsupported(path: Path, file: BinaryIO) -> str:
-    kind = _architecture(file)
-    with open(sys.executable, "rb") as own:
-        ours = _architecture(own)
-    if kind is None:
-        return f"{path} is not an ELF executable"
-    if kind != ours:
-        return f"{path} has a different architecture or word size than this Python"
+    # Remote hosts import this module, but need not have pyelftools.
+    from elftools.common.exceptions import ELFError
+    from elftools.elf.elffile import ELFFile
 
-    loader = _loader(file)
-    sections = set(_sections(file))
-    if b".go.buildinfo" in sections or b".note.go.buildid" in sections:
+    with open(sys.executable, "rb") as own:
+        python = ELFFile(own)
+    try:
+        program = ELFFile(file)
+        loader = b"".join(segment.data() for segment in program.iter_segments("PT_INTERP"))
+        is_go = any(map(program.has_section, _GO_SECTIONS))
+    except ELFError:
+        return f"{path} is not an ELF executable"
+
+    if (program.elfclass, program["e_machine"]) != (python.elfclass, python["e_machine"]):
+        return f"{path} has a different architecture or word size than this Python"
+    if is_go:
         return f"{path} is a Go program, which bypasses libc for clock and file system calls"
     if not loader:
         return f"{path} is statically linked, so no library can be preloaded"
@@ -77,52 +78,6 @@ def _why_binary_is_unsupported(path: Path, file: BinaryIO) -> str:
     if _privileged(path):
         return f"{path} uses setuid or capabilities, so no library can be preloaded"
     return ""
-
-
-def _architecture(file: BinaryIO) -> tuple[int, int, int] | None:
-    """Size of words, byte order and processor of an ELF file, None for any other file."""
-    file.seek(0)
-    head = file.read(64)
-    # Byte 4 is the word size, byte 5 the byte order, and the processor (e_machine) is at offset 18.
-    if len(head) < 64 or head[:4] != b"\x7fELF" or head[5] not in _BYTE_ORDERS:
-        return None
-    return head[4], head[5], struct.unpack_from(f"{_BYTE_ORDERS[head[5]]}H", head, 18)[0]
-
-
-def _loader(file: BinaryIO) -> bytes:
-    """Return the path of the dynamic loader, or b"" if there is none. Like the shims, this supports only 64-bit ELF."""
-    for entry in _table(file, _E_PHOFF, _E_PHENTSIZE):
-        kind, _, offset, _, _, size = struct.unpack_from("=IIQQQQ", entry)
-        if kind == _PT_INTERP:
-            file.seek(offset)
-            return file.read(size)
-    return b""
-
-
-def _sections(file: BinaryIO) -> Iterator[bytes]:
-    """The names of its sections."""
-    headers = [struct.unpack_from("=IIQQQQ", entry) for entry in _table(file, _E_SHOFF, _E_SHENTSIZE)]
-    file.seek(_E_SHSTRNDX)
-    (names_index,) = struct.unpack("=H", file.read(2))
-    if names_index >= len(headers):
-        return
-
-    *_, names_offset, names_size = headers[names_index]
-    file.seek(names_offset)
-    names = file.read(names_size)
-    for name_offset, *_ in headers:
-        yield names[name_offset:].split(b"\0", 1)[0]
-
-
-def _table(file: BinaryIO, offset_field: int, size_field: int) -> list[bytes]:
-    """Return an ELF table's entries. In the header, the number of entries follows their size."""
-    file.seek(offset_field)
-    (offset,) = struct.unpack("=Q", file.read(8))
-    file.seek(size_field)
-    size, count = struct.unpack("=HH", file.read(4))
-    file.seek(offset)
-    # Skip truncated entries: the callers unpack 40 bytes.
-    return [entry for entry in (file.read(size) for _ in range(count)) if len(entry) >= 40]
 
 
 def _privileged(path: Path) -> bool:
