@@ -21,6 +21,7 @@ from splitbrain.checkers.models.catalogue import ALIASES, NAMES, by_name, named
 from splitbrain.checkers.models.operation_names import functions, renamed
 from splitbrain.checkers.responses import normalize_responses
 from splitbrain.checkers.signatures import signatures_of
+from splitbrain.checkers.transactions.levels import UnknownLevelError
 from splitbrain.errors import RunDirectoryError, UsageError
 from splitbrain.histories.field_mapping import FieldMapping
 from splitbrain.histories.history import History
@@ -125,9 +126,9 @@ def level_named(name: str) -> str:
         return normalized
     try:
         return transactions.level_named(name)
-    except UsageError as error:
-        others = f"; the levels for single reads and writes are {', '.join(consistency_levels.MEANINGS)}"
-        raise UsageError(f"{error}{others if str(error).startswith('unknown') else ''}") from None
+    except UnknownLevelError as error:
+        others = ", ".join(consistency_levels.MEANINGS)
+        raise UsageError(f"{error}; the levels for single reads and writes are {others}") from None
 
 
 def checkers_at_level(

@@ -157,7 +157,7 @@ class _Check:
         limit, partition = self.spent
         name = limit if limit == "timeout" else f"max_{limit}"
         reason = f"{name} reached in partition {partition}, after {self.steps} steps"
-        return CheckResult("Unknown", reason, self.statistics())
+        return CheckResult("Unknown", reason, self.statistics(), timed_out=limit == "timeout")
 
     def info(self) -> LinearizationInfo:
         partitions = [

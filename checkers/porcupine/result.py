@@ -35,6 +35,8 @@ class CheckResult:
     name: str
     reason: str | None = field(default=None, compare=False)
     statistics: Statistics | None = field(default=None, compare=False)
+    timed_out: bool = field(default=False, compare=False, repr=False)
+    """Whether the result is UNKNOWN because of the timeout, and not because of another limit."""
 
     OK: ClassVar[CheckResult]
     ILLEGAL: ClassVar[CheckResult]

@@ -80,6 +80,10 @@ _AMBIGUOUS_LEVEL_ERROR: Final = (
 )
 
 
+class UnknownLevelError(UsageError):
+    """No isolation level has the given name."""
+
+
 def level_named(name: str) -> str:
     """Normalize a level's name, ignoring case and separators. Raise UsageError if it is unknown or ambiguous."""
     level = "-".join(name.lower().replace("_", " ").replace("-", " ").split())
@@ -87,7 +91,7 @@ def level_named(name: str) -> str:
     if level == "repeatable-read":
         raise UsageError(_AMBIGUOUS_LEVEL_ERROR)
     if level not in IMPLIES:
-        raise UsageError(f"unknown isolation level {name!r}: the levels are {', '.join(EVERY)}")
+        raise UnknownLevelError(f"unknown isolation level {name!r}: the levels are {', '.join(EVERY)}")
     return level
 
 

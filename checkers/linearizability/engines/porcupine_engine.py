@@ -48,7 +48,7 @@ def search(model: Model, operations: Sequence[Operation], budget: Budget) -> Eng
     if validity is Validity.UNKNOWN:
         completed = sum(operation.return_ is not None for operation in operations)
         reached = f"at most {info.statistics.deepest} of {completed} operations were linearized"
-        limit = _stop_reason(result.reason, budget)
+        limit = _stop_reason(budget, timed_out=result.timed_out)
         return EngineResult(
             validity, reason=f"{limit_reached(limit, budget.configurations)}; {reached}", limit=limit, work=work
         )
@@ -70,10 +70,10 @@ def _max_configurations(budget: Budget) -> int | None:
     return min((each for each in limits if each is not None), default=None)
 
 
-def _stop_reason(reason: str | None, budget: Budget) -> StopReason:
+def _stop_reason(budget: Budget, *, timed_out: bool) -> StopReason:
     if budget.cancelled:
         return StopReason.STOPPED
-    if reason is not None and reason.startswith("timeout"):
+    if timed_out:
         return StopReason.TIME
     if _max_configurations(budget) != budget.configurations:  # The memory limit was the tighter one.
         return StopReason.MEMORY

@@ -111,7 +111,7 @@ def _suspects(
     # Corruption counts at any time, and lost unsynced changes (`harms_files`) only if they are recent. Keep the first
     # data loss and one other, preferably a torn write.
     data_losses = [fault for fault in all_begun if fault.corrupts_files or (fault.harms_files and fault in recent)]
-    data_losses[1:] = sorted(data_losses[1:], key=lambda fault: "(torn" not in fault.detail)[:1]
+    data_losses[1:] = sorted(data_losses[1:], key=lambda fault: not any(loss.is_torn for loss in fault.losses))[:1]
     stops = [fault for fault in recent if fault.family in STOPS and server in fault.targets]
     at_failover = [fault for leader in failovers[-1:] for fault in active(overlapping, leader.start, leader.start)]
     implicated = [fault for fault in all_begun if fault.is_localized or fault in involved]
