@@ -66,10 +66,20 @@ class _RunCommand(Command):
 @integer_option(
     "--seeds",
     help="Number of runs, with consecutive seeds starting at --seed. "
+    "Without --until-failure, they use only random faults. "
     f"[default: 1; with --until-failure {UNTIL_FAILURE_SEEDS}]",
 )
-@duration_option("--for", help="Run consecutive seeds for this much wall-clock time, then finish the runs in progress.")
-@click.option("--until-failure", is_flag=True, help="Stop at the first run that is invalid or crashes, and explain it.")
+@duration_option(
+    "--for",
+    help="Run consecutive seeds for this much wall-clock time, then finish the runs in progress. "
+    "Without --until-failure, they use only random faults.",
+)
+@click.option(
+    "--until-failure",
+    is_flag=True,
+    help="Search until a run is invalid or crashes, and explain it. In simulated mode, the search adds "
+    "targeted strategies, such as crash points and quorum churn, to random faults.",
+)
 @click.option("--junit", type=OUTPUT_FILE, help="Write the results to this file as JUnit XML.")
 @jobs_option()
 @shrinking
