@@ -18,7 +18,7 @@ from ...column_functions import distinct, filter_rows
 from ...field_mapping import FieldMapping, Options, option_token
 from ..field_names import candidate_meanings
 from ..inference.hints import is_negative
-from ..inference.outcomes import OutcomeEvidence
+from ..inference.outcome_evidence import OutcomeEvidence
 from ..mapping.cells import Cells
 from ..mapping.layout import layout_of
 from ..mapping.rounding import TIMES, evenly_spaced, rounding_of_samples
