@@ -1,7 +1,7 @@
 """Checks linearizability: each operation must appear to take effect at one instant between its call and its return.
 
-Each object is checked separately (checker.py) by the cheapest applicable engine (engines/choose.py). Linearizations are
-verified independently (verify.py), and violations get a counterexample (counterexample/). streaming.py checks a run
+Each object is checked separately (key_checks.py) by the cheapest applicable engine (engines/choose.py). Linearizations
+are verified independently (verify.py), and violations get a counterexample (counterexample/). streaming.py checks a run
 while it is in progress.
 
 Terms used throughout this package:

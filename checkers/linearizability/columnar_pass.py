@@ -1,6 +1,6 @@
 """A quick first pass over a history's columns, which avoids creating an `Operation` object for each row.
 
-checker.py runs it first, and checks the undecided keys itself. Each `_check_*` function adds its results to `known`.
+key_checks.py runs it first, and then checks the undecided keys. Each `_check_*` function adds its results to `known`.
 All need `history.is_whole`: in a filtered history, row numbers are not operation indexes.
 """
 

@@ -8,7 +8,7 @@ from splitbrain.bench.checking.guarded_checker import GuardedChecker
 from splitbrain.bench.checking.stages import check_in_stages
 from splitbrain.bench.cli import main
 from splitbrain.checkers.checker import Budget
-from splitbrain.checkers.linearizability import checker, linearizable, remaining_budget
+from splitbrain.checkers.linearizability import key_checks, linearizable, remaining_budget
 from splitbrain.checkers.models import by_name
 from splitbrain.checkers.verdict import Validity
 from splitbrain.histories.history import History
@@ -57,7 +57,7 @@ def test_the_verdict_is_shown_before_the_counterexample_search(
         shown_by_then.append(capsys.readouterr().out)
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(checker, "_local_counterexamples", interrupted)
+    monkeypatch.setattr(key_checks, "_local_counterexamples", interrupted)
     assert main.run(["check", stale_read_file]) == 1
     assert shown_by_then[0].startswith("INVALID")
     assert capsys.readouterr().out == "  interrupted; the verdict holds\n"

@@ -14,7 +14,7 @@ from cli_runner import Command
 
 import splitbrain
 from splitbrain.checkers.consistency.grading import MAX_OPERATIONS
-from splitbrain.checkers.linearizability import checker
+from splitbrain.checkers.linearizability import key_checks
 from splitbrain.checkers.linearizability.engines import kernel
 from splitbrain.histories import general_reader
 from splitbrain.histories.columns import Columns
@@ -82,9 +82,9 @@ def test_no_output_needs_an_object_per_operation(
 def test_an_ambiguous_read_costs_one_parse_and_one_check_per_meaning(
     cli: Command, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    parse, check = Mock(wraps=general_reader.plain_history), Mock(wraps=checker.check_columns)
+    parse, check = Mock(wraps=general_reader.plain_history), Mock(wraps=key_checks.check_columns)
     monkeypatch.setattr(general_reader, "plain_history", parse)
-    monkeypatch.setattr(checker, "check_columns", check)
+    monkeypatch.setattr(key_checks, "check_columns", check)
     assert "every interpretation gives this verdict" in cli("check", invalid_file(tmp_path, "unique", -1)).stdout
     assert parse.call_count == 1
     assert [len(call.args[1]) for call in check.call_args_list].count(LENGTH) == 2

@@ -47,5 +47,5 @@ def test_a_long_state_keeps_whole_items() -> None:
 def test_a_quiet_check_computes_no_counterexample(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (path := tmp_path / "history.json").write_text(json.dumps(stale_read()))
     monkeypatch.setattr(f"{check_paths.__module__}.verbosity", lambda: "quiet")
-    monkeypatch.delattr("splitbrain.checkers.linearizability.checker._earliest_counterexamples")
+    monkeypatch.delattr("splitbrain.checkers.linearizability.key_checks._earliest_counterexamples")
     assert check_paths([str(path)]) == 1

@@ -9,7 +9,7 @@ from checker_suite.clients import Load, records
 from thread_counts import repeat_until_interrupted, result_for_any_thread_count, thread_count
 
 from splitbrain.checkers.checker import Budget
-from splitbrain.checkers.linearizability import checker
+from splitbrain.checkers.linearizability import key_checks
 from splitbrain.checkers.linearizability.checker import linearizable
 from splitbrain.checkers.linearizability.columnar_pass import check_columns
 from splitbrain.checkers.linearizability.engines import kernel
@@ -91,10 +91,10 @@ def test_a_hard_key_gets_all_the_memory_if_its_share_is_too_small(monkeypatch: p
         has_room = budget.bytes > 2**29
         return EngineResult(Validity.INVALID) if has_room else EngineResult(Validity.UNKNOWN, limit=StopReason.MEMORY)
 
-    monkeypatch.setattr(checker, "decide", decide)
-    monkeypatch.setattr(checker, "cores", lambda: 8)
+    monkeypatch.setattr(key_checks, "decide", decide)
+    monkeypatch.setattr(key_checks, "cores", lambda: 8)
     results = dict.fromkeys("xyz", EngineResult(Validity.UNKNOWN))
-    checker._search_further(
+    key_checks._search_further(
         model_of("kv"), dict.fromkeys("xyz", ()), results, Deadline(Budget(None, bytes=2**30)), None
     )
     assert {result.validity for result in results.values()} == {Validity.INVALID}

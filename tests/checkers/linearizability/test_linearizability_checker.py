@@ -359,7 +359,7 @@ def test_cancel_stops_the_search_that_has_the_full_budget(keys: str, monkeypatch
         return ((None, (*state, operation.input)),)
 
     monkeypatch.setattr(choose, "decide", cancel_in_full_search)
-    monkeypatch.setattr("splitbrain.checkers.linearizability.checker.QUICK_CONFIGURATIONS", 10)
+    monkeypatch.setattr("splitbrain.checkers.linearizability.key_checks.QUICK_CONFIGURATIONS", 10)
     rows = [*(("write", value, None, value, 20 + value) for value in range(12)), ("write", 0, "impossible", 40, 41)]
     operations = [each for key in keys for each in history(*rows, key=key)]
     numbered = tuple(replace(each, index=index) for index, each in enumerate(operations))

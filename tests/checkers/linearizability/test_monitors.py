@@ -10,8 +10,9 @@ import pytest
 from msgspec.structs import replace
 
 from splitbrain import Budget, History, check
-from splitbrain.checkers.linearizability.checker import decide, linearizable
+from splitbrain.checkers.linearizability.checker import linearizable
 from splitbrain.checkers.linearizability.counterexample.confirm import is_counterexample
+from splitbrain.checkers.linearizability.key_checks import decide
 from splitbrain.checkers.linearizability.prepare import relevant
 from splitbrain.checkers.models import by_name
 from splitbrain.histories.operation import Operation

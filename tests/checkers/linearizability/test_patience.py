@@ -6,7 +6,7 @@ import pytest
 from samples import busy_clients
 
 from splitbrain.checkers.checker import Budget, stages
-from splitbrain.checkers.linearizability import checker, linearizable, remaining_budget
+from splitbrain.checkers.linearizability import key_checks, linearizable, remaining_budget
 from splitbrain.checkers.linearizability.counterexample.confirm import is_counterexample
 from splitbrain.checkers.linearizability.remaining_budget import Deadline
 from splitbrain.checkers.verdict import Validity
@@ -48,7 +48,7 @@ def test_counterexample_search_stops_at_its_deadline(monkeypatch: pytest.MonkeyP
 
 
 def test_explanation_time_grows_with_the_budget() -> None:
-    assert checker._explain_seconds(Budget(seconds=5), 1_000) == 2
-    assert checker._explain_seconds(Budget(seconds=600), 1_000) == 20
-    assert checker._explain_seconds(Budget(seconds=60), 1_000_000) == 100
+    assert key_checks._explain_seconds(Budget(seconds=5), 1_000) == 2
+    assert key_checks._explain_seconds(Budget(seconds=600), 1_000) == 20
+    assert key_checks._explain_seconds(Budget(seconds=60), 1_000_000) == 100
     assert Deadline(Budget(seconds=1)).share(100).left().seconds <= 1  # type: ignore[operator]

@@ -8,7 +8,7 @@ from random import Random
 import pytest
 
 from splitbrain import Budget, History, check
-from splitbrain.checkers.linearizability import checker, linearizable, remaining_budget, ties
+from splitbrain.checkers.linearizability import key_checks, linearizable, remaining_budget, ties
 from splitbrain.checkers.linearizability.engines.engine import EngineResult
 from splitbrain.checkers.models import register
 from splitbrain.checkers.verdict import Validity
@@ -111,7 +111,7 @@ def test_tie_searches_and_the_check_share_one_time_limit(monkeypatch: pytest.Mon
     check_seconds: list[float] = []
     monkeypatch.setattr(remaining_budget, "monotonic", lambda: sum(allowed_seconds))
     monkeypatch.setattr(ties, "decide", use_all_time)
-    monkeypatch.setattr(checker, "Deadline", recording_deadline)
+    monkeypatch.setattr(key_checks, "Deadline", recording_deadline)
     first = next(linearizable(register()).stages(tied_history("xy"), Budget(seconds=640)))
     assert first.validity is Validity.UNKNOWN
     assert len(allowed_seconds) == 6

@@ -166,7 +166,7 @@ def test_the_command_loads_a_model_from_a_module(tmp_path, monkeypatch, capsys):
 @pytest.mark.parametrize("engine", ["search", "porcupine"])
 def test_a_verdict_without_time_for_a_proof_names_the_invalid_response(engine, monkeypatch):
     monkeypatch.setattr(
-        "splitbrain.checkers.linearizability.checker._explain_seconds", lambda *_: -1000
+        "splitbrain.checkers.linearizability.key_checks._explain_seconds", lambda *_: -1000
     )  # no time at all
     history = History.from_records(timed({"op": "write", "in": 1}, *({"op": "read", "out": n} for n in (1, 2, 1))))
     verdict = linearizable(REGISTER, engine).check(history, Budget())
