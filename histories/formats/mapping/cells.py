@@ -209,7 +209,9 @@ class Cells:
 
     def _with_blank_errors(self, errors: list[Any]) -> list[Any]:
         """Mark each error "" if other operations have null, and no status says how they ended."""
-        for field in () if self.fields("outcome") else self.fields("error"):
+        if self.fields("outcome"):
+            return errors
+        for field in self.fields("error"):
             texts = self.in_completions(field)
             ended = (text for text, end in zip(texts, self.layout.completed, strict=True) if end is not None)
             if "" in texts and any(text != "" and is_blank(text) for text in ended):
