@@ -4,6 +4,7 @@ from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability.engines import choose
 from splitbrain.checkers.linearizability.engines.meter import StopReason
 from splitbrain.checkers.models import Model, register
+from splitbrain.checkers.porcupine import StepTimeout
 from splitbrain.checkers.verdict import Validity
 from splitbrain.histories.operation import Operation
 
@@ -29,3 +30,13 @@ def test_porcupine_stops_at_the_step_after_a_cancellation() -> None:
 def test_porcupine_does_not_search_without_remaining_time() -> None:
     result = choose.decide(register(), WRITES, Budget(seconds=0), "porcupine")
     assert (result.validity, result.limit) == (Validity.UNKNOWN, StopReason.TIME)
+
+
+def test_porcupine_distinguishes_its_timeout_from_other_limits() -> None:
+    def step(state, operation):
+        raise StepTimeout
+
+    timed_out = choose.decide(Model("log", {"write"}, None, step), WRITES, Budget(seconds=None), "porcupine")
+    assert timed_out.limit is StopReason.TIME
+    exhausted = choose.decide(register(), WRITES, Budget(seconds=None, configurations=1), "porcupine")
+    assert exhausted.limit is StopReason.CONFIGURATIONS

@@ -266,8 +266,8 @@ def test_trees_have_their_declared_fanout() -> None:
 
 def test_grid_topology_links_adjacent_nodes() -> None:
     grid = TOPOLOGIES["grid"]([f"n{number}" for number in range(6)])
-    assert grid["n1"] == ["n0", "n2", "n4"]
-    assert grid["n3"] == ["n0", "n4"]
+    assert grid["n1"] == ("n0", "n2", "n4")
+    assert grid["n3"] == ("n0", "n4")
 
 
 def test_a_line_that_is_not_a_message_is_shown_in_part() -> None:
