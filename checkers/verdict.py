@@ -126,6 +126,11 @@ class Evidence:
         return f"<Evidence: {self.anomaly}{on}, operations {indexes}{more}>"
 
     @property
+    def culprit_operation(self) -> Operation | None:
+        """The operation whose index is `culprit`, if `operations` has it."""
+        return next((operation for operation in self.operations if operation.index == self.culprit), None)
+
+    @property
     def constraints(self) -> tuple[Operation, ...]:
         """The operations to linearize, with relaxations applied and without the context."""
         instead = {operation.index: operation for operation in self.relaxed}

@@ -17,7 +17,10 @@ SIZE_FIELDS: Final = ("time", "operations", "clients", "keys", "servers")
 
 
 def search_command(failed: Test) -> str:
-    """Return `run --until-failure` with the test's options. Defaults replace explicit requests and faults."""
+    """Return `run --until-failure` with the test's options. Defaults replace explicit requests and faults.
+
+    For a failure that the model checker found, return `explore` instead.
+    """
     if failed.trace:  # Only the model checker tries every order of events.
         return _explore_command(failed)
     test = replace(without_walk(failed), plan=None, heal_on_violation=False, planner=PLANNER)

@@ -35,7 +35,8 @@ def with_deciding_requests(original: RunResult, attempt: RunResult) -> Iterator[
         propose = _as_stale_read
     else:
         return
-    culprit = _culprit(attempt)
+    failure = failure_of(attempt)
+    culprit = failure.evidence.culprit_operation if failure and failure.evidence else None
     if culprit is not None and (attempt.test.requests or attempt.plan.walk):
         yield from propose(original, attempt, _pinned(attempt), culprit)
 
@@ -86,13 +87,6 @@ def _unused(original: RunResult, test: Test, kinds: tuple[str, ...]) -> Iterator
     """Return the original run's operations of these kinds whose values the test does not use."""
     used = {value for request in test.requests for value in atoms(request.input)}
     return (op for op in original.history.operations if op.f in kinds and used.isdisjoint(atoms(written(op))))
-
-
-def _culprit(result: RunResult) -> Operation | None:
-    failure = failure_of(result)
-    if failure is None or failure.evidence is None:
-        return None
-    return next((op for op in failure.operations if op.index == failure.evidence.culprit), None)
 
 
 def _pinned(attempt: RunResult) -> Test:

@@ -332,7 +332,7 @@ def _refusals(evidence: Evidence, operations: Sequence[Operation]) -> tuple[Oper
 
 def _allowed_writes(evidence: Evidence, scope: Sequence[Operation]) -> Iterator[Operation]:
     """Yield the last write of each value that the read could have returned, unless the counterexample has the value."""
-    culprit = next((op for op in evidence.operations if op.index == evidence.culprit), None)
+    culprit = evidence.culprit_operation
     if culprit is None or culprit.f not in READS:
         return
     values = (value for op in evidence.operations for value in (attempted_value(op), shown_by(op)) if value)

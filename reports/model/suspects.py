@@ -105,7 +105,7 @@ def one_key_of(evidence: Evidence) -> Evidence | None:
     This is the key for which the culprit's read misses the most writes of the other transactions. Return None if the
     culprit reads nothing. A counterexample whose culprit is not a transaction is returned unchanged.
     """
-    culprit = next((op for op in evidence.operations if op.index == evidence.culprit), None)
+    culprit = evidence.culprit_operation
     if culprit is None or culprit.f != "txn":
         return evidence
     others = [op for op in evidence.operations if op is not culprit]

@@ -210,7 +210,7 @@ def _contradicted_index(evidence: Evidence, culprit: Operation | None) -> int | 
 def _response_violation(
     verdict: Verdict, evidence: Evidence, kind: str, sentence: str, lines: Sequence[str] = ()
 ) -> Violation:
-    culprit = next((op for op in evidence.operations if op.index == evidence.culprit), None)
+    culprit = evidence.culprit_operation
     response = None if culprit is None else format_response(culprit, 200, has_result=bool(evidence.answers))
     return Violation(
         kind=kind,
