@@ -25,12 +25,8 @@ nav:
   - Tutorials:
       - tutorial/stores.md
       - tutorial/nodes.md
-      - Test a C server:
-          - tutorial/find.md
-          - tutorial/fix.md
-          - tutorial/campaign.md
+      - tutorial/server.md
   - Run a campaign:
-      - Bundled stores: how-to/bundled.md
       - Campaigns: how-to/campaigns.md
       - Multiple machines: how-to/bundles.md
       - Model checking: how-to/explore.md
@@ -73,7 +69,6 @@ nav:
       - reference/adapters.md
       - reference/applications.md
       - reference/clusters.md
-      - reference/maelstrom.md
   - Background:
       - explanation/concepts.md
       - explanation/coming-from.md

@@ -32,36 +32,33 @@ TIME_COLUMN = re.compile(r"^([> ]) +\d+\.\d  ", re.MULTILINE)
 
 @dataclass(frozen=True)
 class Session:
-    """Pages whose commands run one after the other, beginning in an empty folder."""
+    """A page whose commands run one after the other, beginning in an empty folder."""
 
-    pages: tuple[str, ...]
+    page: str
     has_servers: bool = False
     """The virtual times of real servers depend on the machine's libraries, so they are left out."""
 
 
 SESSIONS = {
-    "tutorial": Session(
-        ("docs/tutorial/find.md", "docs/tutorial/fix.md", "docs/tutorial/campaign.md"), has_servers=True
-    ),
-    "readme": Session(("README.md",)),
-    "stores": Session(("docs/tutorial/stores.md",)),
-    "nodes": Session(("docs/tutorial/nodes.md",)),
-    "leaders": Session(("docs/how-to/leaders.md",)),
-    "explore": Session(("docs/how-to/explore.md",)),
-    "bundled": Session(("docs/how-to/bundled.md",)),
-    "campaigns": Session(("docs/how-to/campaigns.md",)),
-    "failures": Session(("docs/how-to/failures.md",)),
-    "liveness": Session(("docs/how-to/liveness.md",)),
-    "history": Session(("docs/how-to/check.md",)),
+    "tutorial": Session("docs/tutorial/server.md", has_servers=True),
+    "readme": Session("README.md"),
+    "stores": Session("docs/tutorial/stores.md"),
+    "nodes": Session("docs/tutorial/nodes.md"),
+    "leaders": Session("docs/how-to/leaders.md"),
+    "explore": Session("docs/how-to/explore.md"),
+    "campaigns": Session("docs/how-to/campaigns.md"),
+    "failures": Session("docs/how-to/failures.md"),
+    "liveness": Session("docs/how-to/liveness.md"),
+    "history": Session("docs/how-to/check.md"),
 }
 
 
-def current(session: Session, folder: Path) -> dict[Path, str]:
-    """The text of each page of the session, with the output that its commands give now."""
+def current(session: Session, folder: Path) -> str:
+    """The text of the session's page, with the output that its commands give now."""
     # The default limit would end shrinking earlier on a slower machine.
     (folder / "pyproject.toml").write_text('[tool.splitbrain]\nshrink-time = "10m"\n')
     reader = Reader(folder, hides_times=session.has_servers)
-    return {ROOT / page: STEP.sub(reader.follow, (ROOT / page).read_text("utf-8")) for page in session.pages}
+    return STEP.sub(reader.follow, (ROOT / session.page).read_text("utf-8"))
 
 
 class Reader:
@@ -129,5 +126,5 @@ def _excerpt(output: str, pattern: str) -> str:
 if __name__ == "__main__":
     for name in sys.argv[1:] or SESSIONS:
         with tempfile.TemporaryDirectory() as scratch:
-            for path, text in current(SESSIONS[name], Path(scratch)).items():
-                path.write_text(text, "utf-8")
+            text = current(SESSIONS[name], Path(scratch))
+        (ROOT / SESSIONS[name].page).write_text(text, "utf-8")

@@ -150,7 +150,7 @@ def test_the_first_screen_of_the_readme_gets_a_new_user_started() -> None:
 
 def test_the_planted_bugs_of_the_stores_are_counted_correctly() -> None:
     counts = {name: len(system(name).bugs) for name in ("primary_backup", "paxos", "sharded")}
-    rows = re.findall(r"^\| `(\w+)` \|.*\| (\d+) \|", (ROOT / "docs/how-to/bundled.md").read_text(), re.MULTILINE)
+    rows = re.findall(r"^\| `(\w+)` \|.*\| (\d+) \|", (ROOT / "docs/tutorial/stores.md").read_text(), re.MULTILINE)
     assert {name: int(count) for name, count in rows} == counts
     assert f"{sum(counts.values())} planted bugs" in (ROOT / "README.md").read_text()
 

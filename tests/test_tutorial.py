@@ -22,7 +22,7 @@ SESSIONS = [
 @pytest.mark.parametrize(
     ("page", "adapter"),
     [
-        ("tutorial/find.md", "c/kv.py"),
+        ("tutorial/server.md", "c/kv.py"),
         ("how-to/own-service.md", "service/tested.py"),
         ("how-to/own-store.md", "store/kvstore.py"),
     ],
@@ -48,14 +48,15 @@ def test_the_commands_print_what_the_pages_show(name: str, tmp_path: Path) -> No
     session = TRANSCRIPTS["SESSIONS"][name]
     if session.has_servers and (tracer_unavailable_reason() or not shutil.which("cc")):
         pytest.skip(tracer_unavailable_reason() or "there is no C compiler")
-    for page, text in TRANSCRIPTS["current"](session, tmp_path).items():
-        assert page.read_text() == text, f"if the new output is right, run python docs/transcripts.py {name}"
+    page = DOCS.parent / session.page
+    text = TRANSCRIPTS["current"](session, tmp_path)
+    assert page.read_text() == text, f"if the new output is right, run python docs/transcripts.py {name}"
 
 
 def test_tutorial_transcripts_match_the_text() -> None:
     """Writing them anew must not hide that the bug is no longer found, or no longer fixed."""
-    pages = "".join((DOCS / "tutorial" / f"{page}.md").read_text() for page in ("find", "fix", "campaign"))
-    shown = "".join(re.findall(r"```console\n(.*?)```", pages, re.DOTALL))
+    page = (DOCS / "tutorial/server.md").read_text()
+    shown = "".join(re.findall(r"```console\n(.*?)```", page, re.DOTALL))
     steps = (
         "VALID",
         "INVALID  lost write",
@@ -94,7 +95,6 @@ def test_tutorial_transcripts_match_the_text() -> None:
             ),
         ),
         ("tutorial/nodes.md", ("VALID", "INVALID  stale read", r"  > c\d +read", "20 passed", ".*monotonic-versions")),
-        ("how-to/bundled.md", ("VALID", ".* pause", "INVALID +invariant", "INVALID +stale read")),
         ("how-to/campaigns.md", (".*paxos: stale read", "3 new", "sharded +lost write")),
         ("how-to/liveness.md", (".*PutOk ×20 +no change", ".*acks={}", "INVALID  liveness")),
         (
