@@ -4,7 +4,7 @@ from msgspec import Struct
 
 
 class Caveat(Struct, frozen=True, omit_defaults=True):
-    """A limit of a pass. `code` is stable, and docs/reference/results.md lists its values. `text` may be reworded."""
+    """A limit of a pass. `code` is stable, and docs/how-to/troubleshooting.md lists its values. `text` may change."""
 
     code: str
     text: str

@@ -170,7 +170,7 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
     server_count: int = 0
     """0 in runs that releases up to 0.7 stored."""
     reason_code: str = ""
-    """Why the run tested too little, such as `no-write`. docs/reference/results.md lists the codes."""
+    """Why the run tested too little, such as `no-write`. docs/how-to/troubleshooting.md lists the codes."""
     responses: tuple[Exchange, ...] = ()
     """For a declared store, the raw responses of the counterexample, or the response whose meaning is unclear."""
     caveats: tuple[Caveat, ...] = ()
