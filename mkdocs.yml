@@ -54,6 +54,7 @@ nav:
       - reference/commands.md
       - reference/campaigns.md
       - reference/faults.md
+      - reference/disks.md
       - reference/workloads.md
       - reference/limits.md
       - reference/reports.md
@@ -64,6 +65,7 @@ nav:
       - reference/histories.md
       - reference/api.md
       - reference/nodes.md
+      - reference/services.md
       - reference/knobs.md
       - reference/stores.md
       - reference/adapters.md

@@ -15,7 +15,7 @@ from asked_service import simulated
 
 from splitbrain import ContractError
 
-MANUAL = (Path(__file__).parents[3] / "systems/services/README.md").read_text()
+MANUAL = (Path(__file__).parents[3] / "docs/reference/services.md").read_text()
 ROWS = MANUAL.partition("| feature | status | example |\n|---|---|---|\n")[2].partition("\n\n")[0].split("\n")
 
 KNOWN = {
