@@ -63,6 +63,8 @@ nav:
       - reference/json.md
       - reference/models.md
       - reference/histories.md
+      - reference/inference.md
+      - reference/sql.md
       - reference/api.md
       - reference/nodes.md
       - reference/services.md
