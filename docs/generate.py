@@ -35,7 +35,7 @@ from splitbrain.systems.external.declare import MINORITY
 DOCS = Path(__file__).resolve().parent
 PART = re.compile(r"(<!-- generated: (\w+) -->\n).*?(<!-- end -->)", re.DOTALL)
 BOUNDS = re.compile(r"\s*\[(\d+<=)?x[<>]=?\d+\]|; (\d+<=)?x[<>]=?\d+(?=\])")
-DEFAULT_IN_HELP = re.compile(r"\s*\[default: (.*)\]")
+OPTION_KEYWORDS = {KEYWORD_OF_FIELD.get(name, name) for name, option in OPTIONS.items() if option.help}
 
 IN_FULL = {
     "Run and check": ("run", "verify", "seeds", "check", "load", "Recorder"),
@@ -225,24 +225,27 @@ def _accepts(fault: str, names: Sequence[str], settings: dict[str, Any]) -> bool
 
 
 def _arguments(value: Callable[..., object]) -> str:
-    """A table of the arguments, with the type, the default and the meaning of each."""
+    """A table of the arguments, with the type, the default and the meaning of each. Options are only named."""
     types, meanings = _written_types(value), _meanings(value)
     omitted = {*KEYWORD_OF_FIELD, *INTERNAL_FIELDS.get(value.__name__, ())}  # Former names and internal fields.
-    rows = []
+    rows, options = [], []
     for name, parameter in inspect.signature(value).parameters.items():
         if name in omitted or name.startswith("_"):
             continue
+        if value is splitbrain.Test and name in OPTION_KEYWORDS and name not in meanings:
+            options.append(f"`{name}`")
+            continue
         meaning, default = meanings.get(name, ""), _default(parameter, types[name])
-        if described := DEFAULT_IN_HELP.search(meaning):
-            meaning = meaning.replace(described[0], "")
-            default = described[1] if parameter.default is None else default
         if parameter.kind is parameter.VAR_KEYWORD:
             rows.append((f"`**{name}`", "", "", meaning))
         else:
             by_name = " (keyword)" if parameter.kind is parameter.KEYWORD_ONLY and inspect.isfunction(value) else ""
             alternatives = " or ".join(f"`{each}`" for each in _union_members(ast.parse(types[name], mode="eval").body))
             rows.append((f"`{name}`{by_name}", alternatives, default, meaning))
-    return _table(("argument", "type", "default", "meaning"), rows)
+    table = _table(("argument", "type", "default", "meaning"), rows)
+    if not options:
+        return table
+    return f"{table}\n\nThe other arguments are [options of `run`](commands.md#run): {', '.join(options)}."
 
 
 def _union_members(annotation: ast.expr) -> list[str]:
@@ -282,20 +285,9 @@ def _written_types(value: Any) -> dict[str, str]:
 
 
 def _meanings(value: Callable[..., object]) -> dict[str, str]:
-    """The entries below `Args:` in the docstring. A field of `Test` that is an option has the option's help."""
+    """The entries below `Args:` in the docstring."""
     section = (inspect.getdoc(value) or "").partition("\nArgs:\n")[2]
-    meanings = dict(re.findall(r"^    (\w+): (.*(?:\n        .*)*)", section, re.MULTILINE))
-    if value is splitbrain.Test:
-        fields = [name for name, option in OPTIONS.items() if option.help]
-        return {KEYWORD_OF_FIELD.get(name, name): _as_option(name) for name in fields} | meanings
-    return meanings
-
-
-def _as_option(name: str) -> str:
-    """The flag of a field of `Test`, and its help."""
-    option = OPTIONS[name]
-    flag = next((flag for flag in option.flags if flag.startswith("--")), f"--{name.replace('_', '-')}")
-    return f"`{flag}`: {option.help}"
+    return dict(re.findall(r"^    (\w+): (.*(?:\n        .*)*)", section, re.MULTILINE))
 
 
 def _default(parameter: inspect.Parameter, written_type: str) -> str:

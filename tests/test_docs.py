@@ -165,7 +165,8 @@ def test_each_argument_in_the_api_has_a_type_a_default_and_a_meaning() -> None:
         rows = {row[0]: row[1:] for row in re.findall(r"\| `([\w*]+)`.*? \| (.*?) \| (.*?) \| (.*) \|", sections[name])}
         parameters = inspect.signature(getattr(splitbrain, name)).parameters
         current = [each for each in parameters if each not in omitted and not each.startswith("_")]
-        assert [argument.lstrip("*") for argument in rows] == current, name
+        options = re.findall(r"`(\w+)`", sections[name].partition("(commands.md#run): ")[2])
+        assert sorted([*options, *(argument.lstrip("*") for argument in rows)]) == sorted(current), name
         for argument, (kind, default, meaning) in rows.items():
             assert meaning, f"describe {argument} below Args: in the docstring of {name}"
             assert (kind and default) or argument.startswith("**"), (name, argument)
