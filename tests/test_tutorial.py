@@ -59,11 +59,11 @@ def test_tutorial_transcripts_match_the_text() -> None:
     shown = "".join(re.findall(r"```console\n(.*?)```", page, re.DOTALL))
     steps = (
         "VALID",
+        ".* truncate data +kvd.c:46 save",
         "INVALID  lost write",
         "  Crash point: .* truncated",
         "Same as",
         "2 failed",
-        ".* truncate data",
         "2 passed",
         "2 passed",
     )
