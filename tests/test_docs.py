@@ -150,7 +150,7 @@ def test_the_first_screen_of_the_readme_gets_a_new_user_started() -> None:
 
 def test_the_planted_bugs_of_the_stores_are_counted_correctly() -> None:
     counts = {name: len(system(name).bugs) for name in ("primary_backup", "paxos", "sharded")}
-    rows = re.findall(r"^\| `(\w+)` \|.*\| (\d+) \|", (ROOT / "docs/how-to/bundled.md").read_text(), re.MULTILINE)
+    rows = re.findall(r"^\| `(\w+)` \|.*\| (\d+) \|", (ROOT / "docs/tutorial/stores.md").read_text(), re.MULTILINE)
     assert {name: int(count) for name, count in rows} == counts
     assert f"{sum(counts.values())} planted bugs" in (ROOT / "README.md").read_text()
 
@@ -165,7 +165,8 @@ def test_each_argument_in_the_api_has_a_type_a_default_and_a_meaning() -> None:
         rows = {row[0]: row[1:] for row in re.findall(r"\| `([\w*]+)`.*? \| (.*?) \| (.*?) \| (.*) \|", sections[name])}
         parameters = inspect.signature(getattr(splitbrain, name)).parameters
         current = [each for each in parameters if each not in omitted and not each.startswith("_")]
-        assert [argument.lstrip("*") for argument in rows] == current, name
+        options = re.findall(r"`(\w+)`", sections[name].partition("(commands.md#run): ")[2])
+        assert sorted([*options, *(argument.lstrip("*") for argument in rows)]) == sorted(current), name
         for argument, (kind, default, meaning) in rows.items():
             assert meaning, f"describe {argument} below Args: in the docstring of {name}"
             assert (kind and default) or argument.startswith("**"), (name, argument)
