@@ -31,6 +31,7 @@ class KnownHost(paramiko.MissingHostKeyPolicy):
 
     `name` is the host as these files write it, `principal` as its certificate does. Errors name the `file`.
     The two flags stand for StrictHostKeyChecking. A new key that is accepted is added to the file, as ssh does.
+    With `UserKnownHostsFile none`, `file` is None, and no key is stored.
     """
 
     def __init__(
@@ -38,7 +39,7 @@ class KnownHost(paramiko.MissingHostKeyPolicy):
         name: str,
         principal: str,
         lines: Iterable[str],
-        file: str,
+        file: str | None,
         accepts_new: bool = False,
         accepts_changed: bool = False,
     ) -> None:
@@ -71,29 +72,33 @@ class KnownHost(paramiko.MissingHostKeyPolicy):
 
     def missing_host_key(self, client: paramiko.SSHClient, hostname: str, key: paramiko.PKey) -> None:
         """Raises UntrustedError unless the key is known, or has a valid certificate of a known authority."""
+        source = self._file or "the GlobalKnownHostsFile"
         signer = None if key.public_blob is None else _signer(key.public_blob, self._principal)
         if self._keys[REVOKED].keys() & {key.asbytes(), signer}:
-            raise UntrustedError(f"its key is revoked in {self._file}: give the host a new key")
+            raise UntrustedError(f"its key is revoked in {source}: give the host a new key")
         if key.asbytes() in self._keys[""] or signer in self._keys[AUTHORITY]:
             return
         if self._accepts_new and not self._keys[""]:
-            with suppress(OSError), open(self._file, "a+", encoding="utf-8", errors="replace") as file:
-                file.seek(0)
-                separator = "" if file.read()[-1:] in ("", "\n") else "\n"
-                file.write(f"{separator}{self._name} {key.get_name()} {key.get_base64()}\n")
+            self._store(key)
             return
         if self._accepts_changed:
             return
         if self._keys[""]:
-            raise UntrustedError(
-                f"its host key does not match {self._file}: if the change is expected, update that file"
-            )
+            raise UntrustedError(f"its host key does not match {source}: if the change is expected, update that file")
         if self._keys[AUTHORITY]:
             raise UntrustedError(
-                f"it has no valid certificate for {self._principal} from an authority in {self._file}: "
+                f"it has no valid certificate for {self._principal} from an authority in {source}: "
                 "sign its key, or add the key there (ssh-keyscan)"
             )
-        raise UntrustedError(f"its key is not in {self._file}: add it there (ssh-keyscan), or use --no-host-key-check")
+        raise UntrustedError(f"its key is not in {source}: add it there (ssh-keyscan), or use --no-host-key-check")
+
+    def _store(self, key: paramiko.PKey) -> None:
+        if self._file is None:
+            return
+        with suppress(OSError), open(self._file, "a+", encoding="utf-8", errors="replace") as file:
+            file.seek(0)
+            separator = "" if file.read()[-1:] in ("", "\n") else "\n"
+            file.write(f"{separator}{self._name} {key.get_name()} {key.get_base64()}\n")
 
 
 def _entries(name: str, lines: Iterable[str]) -> Iterator[tuple[str, str, bytes]]:

@@ -108,7 +108,7 @@ def _open(route: Route, client: Connection) -> socket.socket | paramiko.Channel:
 
 def _host_key_policy(remote: Remote, route: Route) -> KnownHost:
     """The keys that the files of known hosts have for a host."""
-    files = route.known_hosts if remote.known_hosts is None else [remote.known_hosts]
+    files = [*route.known_hosts, *route.global_known_hosts] if remote.known_hosts is None else [remote.known_hosts]
     lines = []
     for file in files:
         try:
@@ -120,7 +120,8 @@ def _host_key_policy(remote: Remote, route: Route) -> KnownHost:
     name = principal if route.key_alias or route.port == SSH_PORT else f"[{route.name}]:{route.port}"
     if remote.known_hosts is not None:
         return KnownHost(name, principal, lines, files[0])
-    return KnownHost(name, principal, lines, files[0], route.accepts_new_keys, route.accepts_changed_keys)
+    own_file = route.known_hosts[0] if route.known_hosts else None
+    return KnownHost(name, principal, lines, own_file, route.accepts_new_keys, route.accepts_changed_keys)
 
 
 class _AcceptAnyKey(paramiko.MissingHostKeyPolicy):

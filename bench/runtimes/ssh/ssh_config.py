@@ -44,7 +44,8 @@ class Route:
     user: str
     identities: list[str]
     known_hosts: list[str]
-    """The files with the keys of hosts, the user's own first."""
+    """The user's files with the keys of hosts. New keys are added to the first, if there is one."""
+    global_known_hosts: list[str]
     key_alias: str | None
     jumps: list[Host]
     command: str | None
@@ -70,7 +71,6 @@ def route_to(host: Host) -> Route:
     # The values of %h, %p and so on (TOKENS in ssh_config(5)).
     tokens = {"h": name, "p": port, "r": user, "n": host.name, "k": first.get("hostkeyalias", host.name)}
     tokens |= _local_tokens(tokens)
-    known_hosts_files = first.get("userknownhostsfile", "~/.ssh/known_hosts"), first.get("globalknownhostsfile", "")
     jumps = _expanded(first.get("proxyjump", ""), tokens).split(",")
     identities = _paths((entry for entry in settings.get("identityfile", ()) if entry != "none"), tokens)
     is_unchecked = first.get("stricthostkeychecking", "").lower() in ("no", "off", "false")
@@ -79,8 +79,8 @@ def route_to(host: Host) -> Route:
         port=int(port),
         user=user,
         identities=[path for path in identities if os.path.isfile(path)],
-        # Paths may contain spaces, so split only where a new path seems to begin.
-        known_hosts=_paths(re.split(r" (?=[/~%$])", " ".join(known_hosts_files).strip()), tokens),
+        known_hosts=_path_list(settings.get("userknownhostsfile", ["~/.ssh/known_hosts"])[0], tokens),
+        global_known_hosts=_path_list(first.get("globalknownhostsfile", "none"), tokens),
         key_alias=first.get("hostkeyalias"),
         jumps=[_jump_host(entry.strip().removeprefix("ssh://")) for entry in jumps if entry],
         certificates=_paths(settings.get("certificatefile", ()), tokens),
@@ -191,6 +191,11 @@ def _lines() -> Iterator[tuple[str, list[str]]]:
         if parts is None or keyword in SSH_ONLY_KEYWORDS:
             raise UsageError(f"{CONFIG}:{number}: only ssh can read this line: install it (Debian: openssh-client)")
         yield keyword, [parts[2]] if keyword == "proxycommand" else shlex.split(parts[3])
+
+
+def _path_list(setting: str, tokens: Mapping[str, str]) -> list[str]:
+    """The paths in a setting. They may contain spaces, so it is split only where a new path seems to begin."""
+    return [] if setting.lower() == "none" else _paths(re.split(r" (?=[/~%$])", setting), tokens)
 
 
 def _paths(names: Iterable[str], tokens: Mapping[str, str]) -> list[str]:

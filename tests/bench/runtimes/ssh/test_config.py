@@ -5,10 +5,13 @@ import shutil
 import socket
 from pathlib import Path
 
+import paramiko
 import pytest
 
 from splitbrain import UsageError
-from splitbrain.bench.definition.hosts import Host, parse_host
+from splitbrain.bench.definition.hosts import Host, Remote, parse_host
+from splitbrain.bench.runtimes.ssh.known_hosts import UntrustedError
+from splitbrain.bench.runtimes.ssh.ssh import _host_key_policy
 from splitbrain.bench.runtimes.ssh.ssh_config import route_to
 
 WRONG, RIGHT = "Host db1\n HostName 127.0.0.9\n", "Host db1\n HostName 127.0.0.2\n"
@@ -72,6 +75,33 @@ def test_plain_sections_are_read_alike_with_and_without_ssh(config: str, ssh: bo
     assert route_to(parse_host("db1")).known_hosts[0] == f"{tmp_path}/.ssh/known_hosts"
     given = route_to(parse_host("you@db1:22"))
     assert (given.user, given.port) == ("you", 22)
+
+
+def present_key(key: paramiko.PKey) -> None:
+    policy = _host_key_policy(Remote(hosts=("db1",)), route_to(parse_host("db1")))
+    policy.missing_host_key(paramiko.SSHClient(), "db1", key)
+
+
+@pytest.mark.parametrize("ssh", [pytest.param(True, marks=needs_ssh), False])
+@pytest.mark.parametrize("global_file", ["none", "HOME/global"])
+def test_no_key_is_stored_without_a_user_file(global_file: str, ssh: bool, configure, tmp_path: Path) -> None:
+    configure(f"UserKnownHostsFile none\nGlobalKnownHostsFile {global_file}\nStrictHostKeyChecking no", ssh=ssh)
+    before = set(tmp_path.rglob("*"))
+    assert route_to(parse_host("db1")).known_hosts == []
+    present_key(paramiko.ECDSAKey.generate())
+    assert set(tmp_path.rglob("*")) == before
+
+
+@pytest.mark.parametrize("ssh", [pytest.param(True, marks=needs_ssh), False])
+def test_only_global_keys_are_trusted_without_a_user_file(ssh: bool, configure, tmp_path: Path) -> None:
+    configure("UserKnownHostsFile none\nGlobalKnownHostsFile HOME/global", ssh=ssh)
+    key = paramiko.ECDSAKey.generate()
+    default_file = tmp_path / ".ssh" / "known_hosts"
+    default_file.write_text(f"db1 {key.get_name()} {key.get_base64()}\n")
+    with pytest.raises(UntrustedError, match="its key is not in the GlobalKnownHostsFile"):
+        present_key(key)
+    default_file.rename(tmp_path / "global")
+    present_key(key)
 
 
 @needs_ssh
