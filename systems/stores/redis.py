@@ -8,13 +8,13 @@ from dataclasses import dataclass
 from io import BytesIO
 from typing import ClassVar, Final
 
+from ..redis_errors import WRONG_SERVER_ERRORS
 from .protocol import Codec, Kind, TcpProtocol, Template
 from .responses import Pattern, Response, text_of
 
 NIL: Final = "(nil)"
 """The text of a null reply, as redis-cli prints it."""
-# Redis sends these errors instead of executing the command, so another server may be tried.
-_REJECTION: Final = re.compile(r"(MOVED|READONLY|LOADING|MASTERDOWN|CLUSTERDOWN)\b")
+_REJECTION: Final = re.compile(rf"({'|'.join(WRONG_SERVER_ERRORS)})\b")
 
 
 @dataclass(frozen=True, kw_only=True)

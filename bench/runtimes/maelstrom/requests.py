@@ -39,7 +39,10 @@ DEFINITE_ERRORS: Mapping[int, str] = {
     22: "precondition failed",
     30: "transaction conflict",
 }
-"""Error codes that guarantee that the operation never takes effect. Any other leaves its outcome unknown."""
+"""Error codes that guarantee that the operation never takes effect. Any other leaves its outcome unknown.
+
+Source: Maelstrom's resources/errors.edn.
+"""
 INDEFINITE_ERRORS: Mapping[int, str] = {0: "timeout", 13: "crash"}
 KEY_DOES_NOT_EXIST, PRECONDITION_FAILED = 20, 22
 NUMBERED_KEY_WORKLOADS = ("lin_kv", "maelstrom_kafka")
@@ -133,7 +136,7 @@ def _completion_of_error(workload: str, op: Invocation, reply: Body) -> Complete
         return Completed(op.operation, "ok", None)
     if workload == "lin_kv" and op.f == "cas" and code in (KEY_DOES_NOT_EXIST, PRECONDITION_FAILED):
         return Completed(op.operation, "ok", False)
-    number = code if isinstance(code, int) else 0  # An invalid code counts as a timeout: the outcome is unknown.
+    number = code if type(code) is int else 0  # An invalid code counts as a timeout: the outcome is unknown.
     name = DEFINITE_ERRORS.get(number) or INDEFINITE_ERRORS.get(number) or "an error of its own"
     description = f"error {code}: {name}"
     if text := reply.get("text"):

@@ -23,6 +23,8 @@ ELEMENTS = "element/"
 DEFINITE_ERRORS = ("etcdserver: too many requests", "etcdserver: no leader", "etcdserver: not capable")
 """The errors that mean etcd never proposed the operation. Any other error leaves the outcome unknown: a stopping
 server, for example, also returns its error for operations that it has proposed.
+
+Source: etcd's `processInternalRaftRequestOnce` (etcdserver/v3_server.go) and etcdserver/api/v3rpc/interceptor.go.
 """
 
 
@@ -100,9 +102,11 @@ class Gateway:
         except (http.client.HTTPException, ValueError) as error:
             raise Unknown(f"{type(error).__name__}: {error}") from None
         try:
-            result: dict[str, Any] = json.loads(data)
+            result = json.loads(data)
         except ValueError:
-            raise Unknown(f"HTTP {response.status}: {data[:200].decode(errors='replace').strip()}") from None
+            result = None
+        if not isinstance(result, dict):  # For example, the error page of a proxy.
+            raise Unknown(f"HTTP {response.status}: {data[:200].decode(errors='replace').strip()}")
         if response.status != 200:
             problem = str(result.get("message") or result.get("error") or response.status)
             raise (Refused if problem.startswith(DEFINITE_ERRORS) else Unknown)(problem)

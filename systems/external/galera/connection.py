@@ -22,6 +22,8 @@ DEFINITE_ERRORS = (1040, 1047, 1049, 1146, 1205, 1213)
 """The errors that mean a transaction had no effect: too many connections, node not ready, unknown database, unknown
 table, lock wait timeout, and deadlock (or failed certification). A duplicate key is not among them: a node retries
 autocommit statements, so the first attempt may have inserted the key.
+
+Source: MariaDB's error reference, and `wsrep_override_error` (sql/wsrep_thd.h) for the errors of Galera's commits.
 """
 
 

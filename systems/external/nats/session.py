@@ -24,6 +24,8 @@ DEFINITE_ERRORS: Final = (KeyWrongLastSequenceError, NoStreamResponseError, NoRe
 """The errors that mean a write had no effect. Either no server received it, or the leader did not propose it, because
 its condition failed or another write to the subject was in progress. JetStream gives no such guarantee for other
 errors. A deposed leader can reject a write that the new leader applies. That is a server bug, and runs report it.
+
+Source: nats-server's `checkMsgHeadersPreClusteredProposal`, and nats-py's js/kv.py and js/client.py.
 """
 
 

@@ -26,6 +26,8 @@ DEFINITE_ERRORS = ("40001", "40P01", "55P03", "57P03", "53300", "25006", "23")
 """The SQLSTATE prefixes that mean a transaction had no effect: serialization failure, deadlock, lock not available,
 server starting, too many connections, read-only server, and constraint violation. Exception classes are too coarse:
 `OperationalError` covers both a broken connection and a serialization failure.
+
+Source: PostgreSQL's errcodes.txt. Class 40 is not listed as a whole, because 40003 is "statement completion unknown".
 """
 
 

@@ -24,7 +24,10 @@ from pysyncobj import (  # type: ignore[import-untyped]
 TIMEOUT_SECONDS = 1.8
 """The timeout of a replicated operation, in seconds."""
 DEFINITE_ERRORS = (FAIL_REASON.QUEUE_FULL, FAIL_REASON.MISSING_LEADER, FAIL_REASON.REQUEST_DENIED)
-"""The errors that mean an operation had no effect. After any other, it may have taken effect, or may do so later."""
+"""The errors that mean an operation had no effect. After any other, it may have taken effect, or may do so later.
+
+Source: `_applyCommand` and `_checkCommandsToApply` in pysyncobj/syncobj.py.
+"""
 
 
 class Store(SyncObjConsumer):  # type: ignore[misc]

@@ -14,6 +14,7 @@ from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value
 
 from ...database import Refused, Site, Unknown
+from ...redis_errors import is_definite
 from ..drivers import error_summary, is_strict, os_errors, server_at
 from .link import Link, open_driver, sentinel_driver
 
@@ -95,8 +96,7 @@ class Client:
         return response
 
     def _ask(self, command: str, *arguments: object, **named: object) -> Any:
-        """Run a command on the primary. An error response means that it had no effect, and the primary may have
-        changed.
+        """Run a command on the primary. After an error response, the primary may have changed.
 
         If the driver retried the command, the error covers only the last attempt, so the outcome is unknown.
         """
@@ -117,9 +117,14 @@ class Client:
                 self._deposed = True
             if pool.commands_sent > 1:
                 raise Unknown(f"{error_summary(error)} (after a retry)") from None
-            raise Refused(error_summary(error)) from None
+            raise (Refused if had_no_effect(error) else Unknown)(error_summary(error)) from None
         except RedisError as error:
             raise Unknown(error_summary(error)) from None
+
+
+def had_no_effect(error: RedisError) -> bool:
+    """Return whether the error is definite. redis-py moves the codes that it knows from the text to `status_code`."""
+    return is_definite(f"{error.status_code} {error}" if error.status_code else str(error))
 
 
 def key_of(site: Site, name: str) -> str:

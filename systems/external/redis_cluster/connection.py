@@ -20,7 +20,7 @@ from splitbrain.histories.operation import Value
 
 from ...database import Refused, Site, Unknown
 from ..drivers import error_summary, is_strict, os_errors, server_at
-from ..redis.connection import COMPARE_AND_SET, ELEMENTS, key_of
+from ..redis.connection import COMPARE_AND_SET, ELEMENTS, had_no_effect, key_of
 
 ERRORS: Final = (RedisError, RedisClusterException)
 COMMANDS: Final = ("GET", "SMEMBERS", "SET", "EVAL", "SADD")
@@ -58,7 +58,8 @@ class Client:
         except ERRORS as error:
             # An error response covers only the last attempt. A strict driver resends only after a redirection, which
             # has no effect. With `driver=defaults`, an earlier attempt may have been applied.
-            rejected = isinstance(error, ResponseError) and (is_strict(self._site) or len(self._asked) == 1)
+            is_only_attempt = is_strict(self._site) or len(self._asked) == 1
+            rejected = is_only_attempt and isinstance(error, ResponseError) and had_no_effect(error)
             raise (Refused if rejected or not self._asked else Unknown)(error_summary(error)) from None
 
     def remove(self) -> None:

@@ -28,6 +28,7 @@ MISSING: Final = "never-written"
 CONDITION_ERRORS: Final = ("PreconditionFailed", "NoSuchKey")
 """The error codes of a conditional write whose condition failed."""
 DEFINITE_ERRORS: Final = ("ConditionalRequestConflict", "AccessDenied", "NoSuchBucket", "NotImplemented")
+"""The other error codes that reject a write. Source: `PutObject` and `Error` in the Amazon S3 API reference."""
 
 
 class Client:

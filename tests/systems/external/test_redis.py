@@ -22,6 +22,8 @@ from splitbrain.systems.external.redis.link import open_driver
 from splitbrain.systems.external.redis.server import Redis, _sentinel_id
 
 HOST, PORT = own_address(22), 17000
+READONLY = redis.ReadOnlyError(status_code="READONLY")
+LOADING = redis.BusyLoadingError(status_code="LOADING")
 
 
 class Scripted:
@@ -76,8 +78,8 @@ def test_operations_and_their_responses() -> None:
     assert primary.asked[0] == ("set", "x", "7")
 
 
-@pytest.mark.parametrize("error", [redis.ReadOnlyError(), redis.ResponseError("NOREPLICAS"), redis.BusyLoadingError()])
-def test_an_error_is_a_refusal_and_another_primary_is_looked_for(error: Exception) -> None:
+@pytest.mark.parametrize("error", [READONLY, LOADING, redis.ResponseError("NOREPLICAS")])
+def test_a_listed_error_is_a_refusal_and_another_primary_is_looked_for(error: Exception) -> None:
     asked = client(Scripted(error), Scripted(True))
     with pytest.raises(Refused):
         asked.invoke(op("write", 1))
@@ -103,7 +105,7 @@ def test_a_write_that_a_replica_has_acknowledged_is_done() -> None:
 
 
 def test_nothing_has_happened_if_no_primary_is_found() -> None:
-    asked = client(Scripted(redis.ReadOnlyError()))
+    asked = client(Scripted(READONLY))
     with pytest.raises(Refused):
         asked.invoke(op("write", 1))
     with pytest.raises(Refused, match="no connection"):
@@ -198,6 +200,21 @@ def test_an_error_after_a_retry_is_not_a_refusal(site: Site) -> None:
         assert asked.invoke(op("read", None, None)) == (1,)
         with pytest.raises(Refused):
             asked.invoke(op("write", 2))
+
+
+@pytest.mark.servers
+@pytest.mark.parametrize(
+    "command",
+    ["CONFIG SET maxmemory 1", "CONFIG SET min-replicas-to-write 1", f"REPLICAOF {HOST} {PORT}"],
+    ids=["OOM", "NOREPLICAS", "READONLY"],
+)
+def test_a_real_rejection_is_definite_even_within_a_script(site: Site, command: str) -> None:
+    call_on_new_connection(site, PORT, "execute_command", *command.split())
+    with closing(Client(replace(site, dial=dial), open_driver)) as asked:
+        for write in (op("write", 1), op("cas", (None, 1))):
+            with pytest.raises(Refused):
+                asked.invoke(write)
+        assert asked.invoke(op("read")) is None
 
 
 @pytest.mark.servers
