@@ -10,7 +10,7 @@ For example, `CommandInjector._inject` pauses the leader db1 in four stages:
 4. The next fault is triggered. Random faults (no `test.schedule`) first wait for the cluster to recover.
 
 A `Unit` is a fault with its `chosen` targets, and `fault.unit` is the fault's id. Times are nanoseconds since the start
-of the run. `_probe` is a separate path for `splitbrain probe`, which runs one user command whose targets are unknown.
+of the run. probe_injector.py has the subclass for `splitbrain probe`.
 """
 
 import threading
@@ -34,14 +34,11 @@ from splitbrain.systems.random_streams import stream
 from splitbrain.systems.running.engine import format_command
 from splitbrain.systems.system import FaultModel
 
-from ...definition.probe import Probe
 from ...definition.test import Test
 from ..actions import FailedOver, FaultsOver, HostLost, Injected, RuntimeEvent, Undone
 from .cleanup_client import GuardianClient
-from .host_load import LoadMonitor, has_symptom_beyond_load
 from .observers import RECOVERED_AFTER_NS, SILENT, Observers, Symptom
 from .plan import VERBS, omitted_families
-from .steps import probe_step
 from .undo_log import UndoableCommand
 
 SYMPTOM_TIMEOUT_NS: Final = 6 * SECOND
@@ -177,14 +174,15 @@ class CommandInjector:
         self._threads.append(thread)
 
     def _run(self, fault: Fault, trigger: Trigger | None) -> None:
-        """Wait for the trigger's delay, and then inject or skip the fault. This runs in the fault's own thread."""
+        """Wait for the trigger's delay, and then begin the fault. This runs in the fault's own thread."""
         delay = trigger.wait if trigger else 0
         was_cancelled = self._wait(lambda: self._is_over(fault), delay)
-        if was_cancelled or self._first_fault_missed:
-            return
-        if self._test.probe is not None:
-            self._probe(fault, self._test.probe)
-        elif fault.family in omitted_families(self._test, self._cluster):
+        if not was_cancelled and not self._first_fault_missed:
+            self._begin(fault, trigger)
+
+    def _begin(self, fault: Fault, trigger: Trigger | None) -> None:
+        """Inject or skip a fault that is due."""
+        if fault.family in omitted_families(self._test, self._cluster):
             # Preflight found this fault type unsafe after it was planned. Skip it, but trigger its successors.
             self._fire_trigger("start", fault.unit)
             self._fire_trigger("stop", fault.unit)
@@ -227,7 +225,7 @@ class CommandInjector:
             self._wait_until_fault_ends(unit, effect, symptoms[-1].seen, earliest_end)
             if not unit.nodes:
                 # A link fault (no killed or paused `nodes`) may have caused more symptoms meanwhile.
-                _describe(effect, self._observers.symptoms(began_at))
+                describe_symptoms(effect, self._observers.symptoms(began_at))
 
         # Detect a miss, such as a kill or pause (`silences`) whose node kept responding.
         ineffective_steps = [step for step in steps if step.silences and step.node not in effect.targets]
@@ -293,7 +291,7 @@ class CommandInjector:
         effect = self.effects[unit.fault.unit] = new_effect(observed_unit if symptoms else unit, since)
         if symptoms:
             effect.started = max(since, self._observers.onset(symptoms))
-            _describe(effect, symptoms)
+            describe_symptoms(effect, symptoms)
         else:
             effect.count = 0
             effect.targets = ()
@@ -382,67 +380,6 @@ class CommandInjector:
             for node in {step.node for step in unrecovered or steps} - {""}:  # A probe's node is "".
                 self._on_event(HostLost(node, "its fault could not be undone"))
 
-    def _probe(self, fault: Fault, probe: Probe) -> None:
-        """Run the user's command, watch for symptoms during and after it, and undo it."""
-        step = probe_step(probe)
-        command_text = format_command(step.command)
-        since = self._now()
-        load = LoadMonitor(self._now)
-        unit = self._active[fault.unit] = Unit(fault=fault, operation="command", input=command_text)
-        self.output = None
-        command = self._guardian.request("begin", [step])
-
-        def definite_symptoms() -> list[Symptom]:
-            """Return the symptoms, unless load explains them: a busy machine also causes delays and elections."""
-            found = self._observers.symptoms(since)
-            # Once the fault has been reported as started, every symptom counts.
-            return found if fault.unit in self.effects or has_symptom_beyond_load(found, load) else []
-
-        def watch(until: Callable[[], bool], limit: float) -> None:
-            def poll() -> bool:
-                load.sample()
-                if fault.unit not in self.effects and (found := definite_symptoms()):
-                    self._report_start(unit, found, since)
-                return until() or self._healing
-
-            self._wait(poll, limit)
-
-        watch(command.done, inf)
-        if command.done():
-            self.output = command.result().output
-            self._fail(command.result().problems)
-        else:
-            self._fail([f"{command_text} did not finish within --time"])
-
-        watch(lambda: False, probe.after)  # Keep watching for the whole of `--after`.
-        if command.done():
-            self._undo([step])
-        self._finish_probe(probe, unit, definite_symptoms(), since)
-
-    def _finish_probe(self, probe: Probe, unit: Unit, symptoms: Sequence[Symptom], since: int) -> None:
-        """Wait for the cluster to recover, record the probe's effect, and end fault injection."""
-        command_text = format_command(probe.command)
-        ignored = [] if symptoms else _distinct_texts(self._observers.symptoms(since))
-        if ignored:
-            self.notes.append(f"this machine was busy, so brief symptoms were ignored: {', '.join(ignored[:3])}")
-        if symptoms and (problems := self._wait_for_recovery(since)):
-            self.notes.append(f"the effect of {command_text} may still be active: {problems}")
-
-        effect = self.effects.get(unit.fault.unit) or self._report_start(unit, symptoms, since)
-        all_symptoms = self._observers.symptoms(since) if symptoms else []  # The recovery may have added some.
-        if all_symptoms:
-            _describe(effect, all_symptoms)
-            effect.targets = tuple(sorted({symptom.server for symptom in all_symptoms}))
-            effect.stopped = all_symptoms[-1].seen
-
-        period = f"while it ran and for {probe.after / SECOND:g} s after it (--after)"
-        change = "a clear change" if ignored else "a change"
-        self._record_effectiveness(
-            f"{command_text} had no effect: no server or client showed {change} {period}", bool(all_symptoms)
-        )
-        self._report_stop(effect)
-        self._on_event(FaultsOver())
-
     def _wait_for_recovery(self, since: int) -> str:
         """Wait for the symptoms that began after `since` to end. Return "", or a description of them on timeout."""
         limit = self._cluster.recovery_time
@@ -492,13 +429,13 @@ class CommandInjector:
         return True
 
 
-def _describe(effect: Effect, symptoms: Sequence[Symptom]) -> None:
+def describe_symptoms(effect: Effect, symptoms: Sequence[Symptom]) -> None:
     """Name the first few symptoms in the effect."""
-    texts = _distinct_texts(symptoms)
+    texts = distinct_texts(symptoms)
     more = f", and {len(texts) - 3} more" if len(texts) > 3 else ""
     effect.count = len({symptom.server for symptom in symptoms})
     effect.seen = ", ".join(texts[:3]) + more
 
 
-def _distinct_texts(symptoms: Sequence[Symptom]) -> list[str]:
+def distinct_texts(symptoms: Sequence[Symptom]) -> list[str]:
     return list(dict.fromkeys(map(str, symptoms)))

@@ -56,6 +56,7 @@ from .injector import CommandInjector, InjectorContext
 from .observers import POLL_INTERVAL_SECONDS, Observers, reason_of
 from .plan import VERBS, families_of, is_built_in, omitted_families
 from .preflight import explain_error, kill_risk, survey
+from .probe_injector import ProbeInjector
 from .steps import fault_steps, log_step, missing_programs
 from .undo_log import UndoableCommand, UndoLog
 
@@ -149,7 +150,8 @@ class LiveClusterRuntime(BaseRuntime[CommandInjector]):
                 self._steps,
                 self._locate,
             )
-            self._injector = CommandInjector(self._test, self._system.fault_model, context)
+            injector_class = CommandInjector if self._test.probe is None else ProbeInjector
+            self._injector = injector_class(self._test, self._system.fault_model, context)
             self._stack = stack.pop_all()
         return self
 
