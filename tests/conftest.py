@@ -165,7 +165,7 @@ def share(request: pytest.FixtureRequest) -> float:
     return float(request.param)
 
 
-@pytest.fixture
+@pytest.fixture(scope="session")
 def installed() -> Callable[[str], dict[str, str]]:
     """A function that returns a database's programs or skips the test."""
     from splitbrain import UsageError

@@ -26,8 +26,18 @@ class SqlClient(ABC):
     _select_elements: str
     _select_two_accounts: str
     """The query for (number, balance) with which a transfer begins."""
+    _explicit_transactions: tuple[str, ...] = ("txn", "transfer")
+    """The operations that always run between `begin` and `commit`."""
+    _may_be_pooled: bool
+    """If true, the session has no isolation level of ours, so every operation needs a transaction that sets it."""
 
     def _carry_out(self, op: Invocation) -> Value:
+        if self._may_be_pooled or op.f in self._explicit_transactions:
+            with self._transaction():
+                return self._run_statements(op)
+        return self._run_statements(op)
+
+    def _run_statements(self, op: Invocation) -> Value:
         match op.f, op.input:
             case "read", None if op.key is None:  # The `set` workload reads its whole set.
                 return tuple(element for (element,) in self._execute(self._select_elements))
@@ -37,8 +47,7 @@ class SqlClient(ABC):
                 self._step("w", op.key, value)
                 return None
             case "txn", steps:
-                with self._transaction():
-                    return run_steps(steps, self._step, op.pause)
+                return run_steps(steps, self._step, op.pause)
             case "cas", (old, new):
                 return self._compare_and_set(row_name(op.key), old, new)
             case "add", int() as element:
@@ -55,13 +64,12 @@ class SqlClient(ABC):
 
     def _transfer(self, source: int, target: int, amount: int) -> None:
         """Read both balances and then write both, as an application would. This relies on isolation or locks."""
-        with self._transaction():
-            balances: dict[int, int] = dict(self._execute(self._select_two_accounts, source, target))
-            if balances[source] < amount:
-                raise Refused("not enough there")
-            update = f"update {self._tables}accounts set balance = %s where number = %s"
-            self._execute(update, balances[source] - amount, source)
-            self._execute(update, balances[target] + amount, target)
+        balances: dict[int, int] = dict(self._execute(self._select_two_accounts, source, target))
+        if balances[source] < amount:
+            raise Refused("not enough there")
+        update = f"update {self._tables}accounts set balance = %s where number = %s"
+        self._execute(update, balances[source] - amount, source)
+        self._execute(update, balances[target] + amount, target)
 
     @abstractmethod
     def _execute(self, statement: str, *arguments: object) -> Iterable[Any]:

@@ -55,5 +55,6 @@ def sites_of(
         prefix=prefix,
         settings=cluster.settings,
         tls=tls_context(cluster.settings),
+        may_be_pooled=True,
     )
     return [first, *first.others]

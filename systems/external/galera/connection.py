@@ -43,6 +43,7 @@ class Client(SqlClient):
     """A connection to a node. Every operation is a transaction."""
 
     _product = "Galera"
+    _explicit_transactions = ("txn", "transfer", "cas")  # A node would retry a `cas` in autocommit mode.
 
     def __init__(self, site: Site) -> None:
         self._locks = " for update" if site.options.get("transfer", "locking") == "locking" else ""
@@ -50,6 +51,7 @@ class Client(SqlClient):
         self._tables = table_prefix(site)
         self._select_elements = f"select element from {self._tables}elements"
         self._select_two_accounts = f"select * from {self._tables}accounts where number in (%s, %s){self._locks}"
+        self._may_be_pooled = site.may_be_pooled
         self._session = Session(site, strict=is_strict(site))
         self.close = self._session.close
 
@@ -87,13 +89,12 @@ class Client(SqlClient):
         return value
 
     def _changes(self, statement: str, *arguments: str) -> bool:
-        """Run a statement and return whether it matched a row. The explicit transaction prevents automatic retries."""
-        with self._transaction():
-            self._session.ask(statement, *arguments)
-            return self._session.affected == 1
+        """Run a statement and return whether it matched a row."""
+        self._session.ask(statement, *arguments)
+        return self._session.affected == 1
 
     def _transaction(self) -> AbstractContextManager[None]:
-        return transaction(self._session.ask, pymysql.Error, _describe_error)
+        return transaction(self._session.control, pymysql.Error, _describe_error)
 
 
 def _describe_error(error: pymysql.Error) -> str:

@@ -52,9 +52,11 @@ class Client(SqlClient):
         self.close = connection.close
         self._ask = connection.cursor().execute
         level = ISOLATION[site.options.get("isolation", "serializable")]
-        self._begin = f"begin isolation level {level}"  # a pooler may lose the session's default too
-        with closed_on_error(connection), os_errors(psycopg.Error):
-            self._ask(f"set default_transaction_isolation = '{level}'")
+        self._begin = f"begin isolation level {level}"
+        self._may_be_pooled = site.may_be_pooled
+        if not site.may_be_pooled:
+            with closed_on_error(connection), os_errors(psycopg.Error):
+                self._ask(f"set default_transaction_isolation = '{level}'")
 
     def invoke(self, op: Invocation) -> Value:
         try:

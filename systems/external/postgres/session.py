@@ -45,7 +45,10 @@ def default_session(site: Site) -> Session:
     servers = (site, *site.others)
     hosts = ",".join(server.address for server in servers)
     ports = ",".join(str(server.port) for server in servers)
-    return _connect(site, host=hosts, port=ports, target_session_attrs="read-write")
+    connection = _connect(site, host=hosts, port=ports, target_session_attrs="read-write")
+    if site.may_be_pooled:  # Prepared statements would stay in the pool, and clash with those of other clients.
+        connection.prepare_threshold = None
+    return connection
 
 
 def query(site: Site, statements: str) -> list[Row]:

@@ -1,15 +1,16 @@
 """Galera: what a client asks for, and what it makes of errors."""
 
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
-from pymysql import Error, IntegrityError, OperationalError
+from pymysql import Error, IntegrityError, OperationalError, ProgrammingError
 
 from splitbrain import Invocation, Site
 from splitbrain.systems.database import Refused, Unknown
 from splitbrain.systems.external.galera import connection as galera
 from splitbrain.systems.external.galera.connection import Client
-from splitbrain.systems.external.galera.session import Rows
+from splitbrain.systems.external.galera.session import Rows, Session
 
 Found = Rows | int | Error
 
@@ -28,6 +29,8 @@ class Node:
             raise found
         self.affected = found if isinstance(found, int) else len(found)
         return () if isinstance(found, int) else found
+
+    control = ask
 
     def close(self) -> None:
         pass
@@ -75,6 +78,18 @@ def test_transfers_lock_what_they_read_if_that_is_chosen(
         "update splitbrain.accounts set balance = 6 where number = 0",
         "update splitbrain.accounts set balance = 14 where number = 1",
         "commit",
+    ]
+
+
+def test_a_server_without_statement_settings_gets_session_settings(monkeypatch: pytest.MonkeyPatch) -> None:
+    cursor = Mock(fetchall=tuple, execute=Mock(side_effect=[ProgrammingError(1064, "syntax"), 0, 0, 0, 0]))
+    monkeypatch.setattr(f"{Session.__module__}._connect", lambda *_: Mock(cursor=lambda: cursor))
+    Session(Site("n1", {"n1": ""}, Path(), {}, {}, Mock(), 1.0, may_be_pooled=True)).control("begin")
+    assert [call.args[0] for call in cursor.execute.call_args_list[1:]] == [
+        "set session transaction isolation level repeatable read",
+        "set session wsrep_sync_wait = 7",
+        "set session completion_type = no_chain",
+        "begin",
     ]
 
 
