@@ -29,7 +29,7 @@ def request(site: Site, method: str, path: str, body: str | None = None) -> Any:
     with closing(http.client.HTTPConnection(site.address, site.port, timeout=site.timeout)) as link:
         link.request(method, f"/v1/{path}", body)
         response = link.getresponse()
-        if response.status not in (200, 404):
+        if response.status != 200 and (method, response.status) != ("GET", 404):
             raise Unknown(response.read().decode())
         return json.load(response) if response.status == 200 else None
 

@@ -20,7 +20,7 @@ from splitbrain import Adapter, Invocation, Refused, Site, Unknown, Value, exter
 
 LEADER, OPEN, EXECUTE, QUERY = 0, 3, 8, 9  # request types
 FAILURE = 0  # a response type
-BUSY = 5  # SQLite's error code if another transaction writes
+BUSY = 5  # SQLite's error code if another transaction writes. The statement has not run (dqlite's src/leader.c).
 VERSION = 1
 WORD = 8
 HEADER = struct.Struct("<IB3x")  # the number of words that follow, and the type

@@ -27,9 +27,11 @@ def request(site: Site, method: str, path: str, body: object = None) -> tuple[in
     with closing(http.client.HTTPConnection(site.address, site.port, timeout=site.timeout)) as link:
         link.request(method, f"/v1/{path}", None if body is None else json.dumps(body))
         response = link.getresponse()
-        if response.status not in (200, 404, 409):
+        is_missing = method == "GET" and response.status == 404
+        is_conflict = "?cas=" in path and response.status == 409  # Nomad's command/agent/variable_endpoint.go
+        if not (response.status == 200 or is_missing or is_conflict):
             raise Unknown(response.read().decode())
-        return response.status, {} if response.status == 404 else json.load(response)
+        return response.status, {} if is_missing else json.load(response)
 
 
 class Client:

@@ -64,7 +64,7 @@ class Client:
                 self.close()
                 self.connect(moved.host)
             except redis.ResponseError as error:
-                if str(error).startswith(("NOCLUSTER", "NOTLEADER")):
+                if str(error).startswith(("NOCLUSTER", "NOTLEADER")):  # RedisRaft's src/common.c has all rejections.
                     raise Refused(str(error)) from error
                 raise
         raise Refused("the leader has moved again")

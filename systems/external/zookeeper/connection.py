@@ -1,4 +1,7 @@
-"""Executes operations on a ZooKeeper server."""
+"""Executes operations on a ZooKeeper server.
+
+Only the errors of a failed condition are definite. Source: ZooKeeper's `PrepRequestProcessor`, which checks conditions.
+"""
 
 import json
 
