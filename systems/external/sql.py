@@ -32,10 +32,17 @@ class SqlClient(ABC):
     """If true, the session has no isolation level of ours, so every operation needs a transaction that sets it."""
 
     def _carry_out(self, op: Invocation) -> Value:
-        if self._may_be_pooled or op.f in self._explicit_transactions:
+        is_single_statement = op.f not in self._explicit_transactions
+        if is_single_statement and not self._may_be_pooled:
+            return self._run_statements(op)
+        try:
             with self._transaction():
                 return self._run_statements(op)
-        return self._run_statements(op)
+        except Refused as refusal:
+            if is_single_statement and refusal.__cause__:
+                # As in autocommit mode, an unlisted error makes the runner reconnect, and so leave a demoted primary.
+                raise refusal.__cause__ from None
+            raise
 
     def _run_statements(self, op: Invocation) -> Value:
         match op.f, op.input:
@@ -104,7 +111,9 @@ def transaction(
             execute("rollback")
         except driver_error:
             raise error from None
-        raise (error if isinstance(error, Refused) else Refused(describe(error))) from None
+        if isinstance(error, Refused):
+            raise
+        raise Refused(describe(error)) from error
     execute("commit")
 
 

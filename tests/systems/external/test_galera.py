@@ -81,6 +81,15 @@ def test_transfers_lock_what_they_read_if_that_is_chosen(
     ]
 
 
+@pytest.mark.parametrize(("number", "expected"), [(1290, Unknown), (1205, Refused)], ids=["read-only", "lock timeout"])
+def test_a_pooled_write_keeps_its_connection_only_after_a_listed_error(number, expected, monkeypatch) -> None:
+    node = Node({"insert": OperationalError(number, "rejected")})
+    monkeypatch.setattr(galera, "Session", lambda site, strict: node)
+    with pytest.raises(expected):
+        Client(Site("n1", {"n1": ""}, Path(), {}, {}, Mock(), 1.0, may_be_pooled=True)).invoke(op("write", 1))
+    assert node.asked[-1] == "rollback"
+
+
 def test_a_server_without_statement_settings_gets_session_settings(monkeypatch: pytest.MonkeyPatch) -> None:
     cursor = Mock(fetchall=tuple, execute=Mock(side_effect=[ProgrammingError(1064, "syntax"), 0, 0, 0, 0]))
     monkeypatch.setattr(f"{Session.__module__}._connect", lambda *_: Mock(cursor=lambda: cursor))
