@@ -26,6 +26,8 @@ DEFINITE_ERRORS = ("40001", "40P01", "55P03", "57P03", "53300", "25006", "23")
 """The SQLSTATE prefixes that mean a transaction had no effect: serialization failure, deadlock, lock not available,
 server starting, too many connections, read-only server, and constraint violation. Exception classes are too coarse:
 `OperationalError` covers both a broken connection and a serialization failure.
+
+Source: PostgreSQL's errcodes.txt. Class 40 is not listed as a whole, because 40003 is "statement completion unknown".
 """
 
 
@@ -50,9 +52,11 @@ class Client(SqlClient):
         self.close = connection.close
         self._ask = connection.cursor().execute
         level = ISOLATION[site.options.get("isolation", "serializable")]
-        self._begin = f"begin isolation level {level}"  # a pooler may lose the session's default too
-        with closed_on_error(connection), os_errors(psycopg.Error):
-            self._ask(f"set default_transaction_isolation = '{level}'")
+        self._begin = f"begin isolation level {level}"
+        self._may_be_pooled = site.may_be_pooled
+        if not site.may_be_pooled:
+            with closed_on_error(connection), os_errors(psycopg.Error):
+                self._ask(f"set default_transaction_isolation = '{level}'")
 
     def invoke(self, op: Invocation) -> Value:
         try:
