@@ -75,6 +75,7 @@ if TYPE_CHECKING:
     from .nemesis.scene import Scene as Scene
     from .reports.model.record import RunRecord as RunRecord
     from .support.units import SECOND as SECOND
+    from .systems.course_lab import CourseLab as CourseLab
     from .systems.database import Adapter as Adapter
     from .systems.database import Check as Check
     from .systems.database import Connection as Connection
@@ -135,6 +136,7 @@ _MODULES = {
     "nemesis.scene": ("Scene",),
     "reports.model.record": ("RunRecord",),
     "support.units": ("SECOND",),
+    "systems.course_lab": ("CourseLab",),
     "systems.database": (
         "Adapter",
         "Check",
@@ -181,6 +183,7 @@ _LATER = {
     "seeds",
     "service",
     "Command",
+    "CourseLab",
     "Http",
     "Knob",
     "Lines",

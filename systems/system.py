@@ -15,6 +15,7 @@ from splitbrain.histories.operation import Value
 from splitbrain.support.units import length_of
 
 from .cluster import RunningCluster
+from .course_lab import CourseLab
 from .database import Adapter
 from .knobs import Knob, knob_values, require_knobs, takes_keyword
 from .mode_names import to_public_mode, to_stored_mode
@@ -396,6 +397,7 @@ class System:
         world: The former name of `mode`, with "local" for "real".
         mode: Sets the default for `--mode`: "simulated" or "real".
         knobs: The integer settings that searches vary, each a `Knob`, by name.
+        lab: The course kit's settings, if a kit declared the system.
     """
 
     name: str
@@ -418,6 +420,7 @@ class System:
     world: str | None = None
     mode: str | None = None
     knobs: Mapping[str, Knob] = field(default_factory=dict)
+    lab: CourseLab | None = None
     # `dataclasses.replace` passes both `mode` and `world`. This copy of `world` shows which of them the caller changed.
     _previous_world: str | None = field(default=None, compare=False, kw_only=True)
     # Likewise, this shows whether `knobs` were declared, or only copied from another system.

@@ -14,6 +14,7 @@ from splitbrain.errors import UsageError
 from splitbrain.support.units import SECOND, Duration
 
 from ..admin import steps_of
+from ..course_lab import CourseLab
 from ..database import SERVER, Adapter, AdminStep, Group, Program, Site
 from ..external.declare import MINORITY, deploy, external
 from ..knobs import Knob, require_knobs
@@ -66,6 +67,7 @@ def store(
     starts_within: Duration | None = None,
     defaults: Mapping[str, int] = {},
     mode: str = "simulated",
+    lab: CourseLab | None = None,
 ) -> System:
     """Declare a key-value store by its start command and its requests. Raises UsageError for a malformed declaration.
 
@@ -104,12 +106,15 @@ def store(
         starts_within: The time that the servers have to start (by default 120 s), and then to accept a write (30 s).
         defaults: As for `external`. With a `Process` client, `timeout` is 10 s.
         mode: As for `external`.
+        lab: Only for the course kits.
     """
     source = Path(sys._getframe(1).f_globals.get("__file__", "store.py")).resolve()  # The caller's file.
     mappings = {"fields": fields, "env": env, "files": files, "admin": admin, "groups": groups, "options": options}
     for argument, value in mappings.items():
         if not isinstance(value, Mapping):
             raise UsageError(f"store(): {argument} is {value!r:.80}: pass a dictionary")
+    if not isinstance(lab, CourseLab | None):
+        raise UsageError(f"store(): lab is {lab!r:.80}: pass a CourseLab, or leave it out")
     kinds = _request_kinds(client)
     adapter_class = StoreAdapterWithRoles if "status" in kinds else StoreAdapter
     adapter = adapter_class(
@@ -152,7 +157,7 @@ def store(
         mode=mode,
     )
     # `external` treats a lone primary or gateway as part of an application, whose runs rarely have partitions.
-    return replace(system, fault_model=replace(system.fault_model, application=False))
+    return replace(system, fault_model=replace(system.fault_model, application=False), lab=lab)
 
 
 def _request_kinds(client: object) -> list[Kind]:

@@ -23,6 +23,7 @@ NAMES = [
     "Connection",
     "Context",
     "ContractError",
+    "CourseLab",
     "Database",
     "Deployment",
     "Effect",
@@ -103,6 +104,7 @@ NAMES = [
 LATER = {
     "Adapter",
     "Command",
+    "CourseLab",
     "Http",
     "Knob",
     "Lines",

@@ -4,6 +4,7 @@ from pathlib import Path
 
 from splitbrain import (
     SECOND,
+    CourseLab,
     Group,
     Knob,
     Process,
@@ -25,6 +26,15 @@ def few(servers: int) -> int:
 
 # All servers may lose power together. Nothing in the labs expires.
 TOLERANCE = Tolerance(kill=few, pause=few, power=lambda servers: servers, expiry=False)
+# Reports leave out the code of the course and of the kit.
+FRAMEWORK = (
+    "labrpc/*",
+    "labgob/*",
+    "tester1/*",
+    "kvtest1/*",
+    "raft/persister.go",
+    "splitbrain/*",
+)
 
 
 def lab(
@@ -66,6 +76,9 @@ def lab(
         failover="2s",
         fields={"host": lambda site: host(name), "role": role, "endpoints": endpoints},
         defaults={"clients": 3, "rate": 15, "time": 10 * SECOND},
+        lab=CourseLab(
+            framework=FRAMEWORK,
+        ),
         **settings,
     )
 

@@ -1,0 +1,18 @@
+"""`CourseLab`: the settings that only the course kits pass to `store`."""
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True, kw_only=True)
+class CourseLab:
+    """Marks a `store` as declared by a course kit. `splitbrain new` writes it into the kit's settings.
+
+    The kit's client and declaration are known to be right. A store that serves nothing is therefore a liveness
+    violation, and reports give no advice about the declaration.
+
+    Args:
+        framework: Patterns for the source files of the course's framework and the kit, such as `"labrpc/*"`. Each
+            matches the end of a path. Reports leave out this code.
+    """
+
+    framework: tuple[str, ...] = ()
