@@ -242,7 +242,7 @@ inline int serve() {
         link_caller();
         call_log.open();
         set_default_send_buffer(STDIN_FILENO);
-        make_vdso();
+        make_vdso(isolation->shares_ipc_with_host());
         start_watchdog();
         Server server;
         while (server.serve_next()) continue;

@@ -18,6 +18,8 @@ public:
 
     // Throws a FatalError if there are no namespaces. `action` is a clause such as "n1 used UDP".
     virtual void require_namespaces(const std::string& action) const {}
+    // Whether processes outside the run can see its System V shared memory.
+    virtual bool shares_ipc_with_host() const { return false; }
 
     // Machines
 
