@@ -99,6 +99,7 @@ if TYPE_CHECKING:
     from .systems.stores.process import Process as Process
     from .systems.stores.redis import Redis as Redis
     from .systems.stores.responses import Response as Response
+    from .systems.stores.tls import Tls as Tls
     from .systems.system import Broken as Broken
     from .systems.system import Bug as Bug
     from .systems.system import Deployment as Deployment
@@ -154,6 +155,7 @@ _MODULES = {
     "systems.stores.command": ("Command",),
     "systems.stores.declare": ("store",),
     "systems.stores.http": ("Http",),
+    "systems.stores.tls": ("Tls",),
     "systems.stores.lines": ("Lines",),
     "systems.stores.process": ("Process",),
     "systems.stores.redis": ("Redis",),
@@ -185,6 +187,7 @@ _LATER = {
     "Command",
     "CourseLab",
     "Http",
+    "Tls",
     "Knob",
     "Lines",
     "Process",

@@ -55,6 +55,14 @@ def steps_of(adapter: Adapter) -> list[AdminStep]:
     return [step for operation in operations_of(adapter).values() for step in operation if step]
 
 
+def is_function_of_site(function: Callable[..., object]) -> bool:
+    try:
+        inspect.signature(function).bind("site")
+    except (TypeError, ValueError):
+        return False
+    return not (inspect.iscoroutinefunction(function) or inspect.isgeneratorfunction(function))
+
+
 def _steps_in(value: AdminStep | tuple[AdminStep, ...] | list[AdminStep]) -> tuple[AdminStep, ...]:
     return tuple(value) if isinstance(value, tuple | list) else (value,)
 
@@ -66,17 +74,9 @@ def _errors(name: object, steps: tuple[object, ...], adapter: Adapter) -> Iterat
         yield f"has {len(steps)} steps: pass one, or a pair of a step and its undo step"
     for step in steps:
         if callable(step):
-            if not _is_function_of_site(step):
+            if not is_function_of_site(step):
                 yield "must be a regular function that takes only a Site, as in `def compact(site):`"
         elif not isinstance(step, str) or not step.strip():
             yield f"is {step!r:.80}: pass a request, or a function that takes a Site"
         elif not (adapter._is_store or _HTTP_REQUEST.match(step)):
             yield f'is {step!r:.80}: pass an HTTP request such as "POST /compact", or a function that takes a Site'
-
-
-def _is_function_of_site(function: Callable[..., object]) -> bool:
-    try:
-        inspect.signature(function).bind("site")
-    except (TypeError, ValueError):
-        return False
-    return not (inspect.iscoroutinefunction(function) or inspect.isgeneratorfunction(function))

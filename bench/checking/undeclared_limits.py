@@ -15,7 +15,7 @@ from splitbrain.checkers.verdict import Verdict
 from splitbrain.nemesis.injection.expected_exits import DISK_STALL
 from splitbrain.reports.model import setup_codes
 from splitbrain.reports.model.checked_run import CheckedRun
-from splitbrain.reports.model.failure import failure_of_crash, failures_of
+from splitbrain.reports.model.failure import Failure, failure_of_crash, failures_of
 from splitbrain.reports.model.origin import may_excuse
 from splitbrain.reports.model.pass_rule import as_unconfirmed
 from splitbrain.reports.model.record import Crash, RunRecord
@@ -83,12 +83,24 @@ def with_failed_undo(record: RunRecord, run: FinishedRun, verdicts: Sequence[Ver
     if not run.runtime.failed_undo or record.healed_at is None:
         return record
     failures = list(failures_of(CheckedRun(record, run.history, verdicts)))
-    is_definite = any(each.kind in ("crash", "invariant") or each.time < record.healed_at for each in failures)
-    if is_definite or not failures:
+    if _has_definite_failure(failures, record.healed_at) or not failures:
         return record
     sentence = f"{run.runtime.failed_undo}; fix that step or the server, because this may explain: {failures[0].cause}"
     record = replace(record, warnings=tuple(text for text in record.warnings if text != run.runtime.failed_undo))
     return as_unconfirmed(record, setup_codes.FAILED_UNDO, sentence, failures[0].name)
+
+
+def with_failed_after_start(record: RunRecord, run: FinishedRun, verdicts: Sequence[Verdict]) -> RunRecord:
+    """Return the record as inconclusive if `after_start` kept failing, for which the function may be to blame."""
+    if not run.runtime.failed_after_start or record.healed_at is None or record.grade == "interrupted":
+        return record
+    failures = list(failures_of(CheckedRun(record, run.history, verdicts)))
+    if _has_definite_failure(failures, record.healed_at):
+        return replace(record, warnings=(*record.warnings, run.runtime.failed_after_start))
+    sentence = f"{run.runtime.failed_after_start}; fix that function or the server"
+    if failures:
+        sentence += f", because this may explain: {failures[0].cause}"
+    return as_unconfirmed(record, setup_codes.FAILED_AFTER_START, sentence, failures[0].name if failures else "")
 
 
 def is_undecided_exit(crash: Crash, run: RunMetrics) -> bool:
@@ -120,3 +132,8 @@ def _undecided_exit(crash: Crash, run: RunMetrics) -> _Unconfirmed:
         "exits on a slow disk by design, or to False to count this as a crash"
     )
     return _Unconfirmed(setup_codes.DISK_STALL_EXIT, sentence, name)
+
+
+def _has_definite_failure(failures: Sequence[Failure], healed_at: int) -> bool:
+    """Whether a failure stands even if the heal was incomplete."""
+    return any(failure.kind in ("crash", "invariant") or failure.time < healed_at for failure in failures)

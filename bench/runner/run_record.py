@@ -36,6 +36,7 @@ from ..checking.run_metrics import RunMetrics
 from ..checking.stages import Verdicts
 from ..checking.undeclared_limits import (
     is_undecided_exit,
+    with_failed_after_start,
     with_failed_undo,
     with_scheduled_expiry,
     with_undeclared_limits,
@@ -132,6 +133,7 @@ def record_of(
         record = with_responses(record, run, checked.verdicts)
     record = with_refused_moves(record, metrics, checked.verdicts)
     record = with_scheduled_expiry(record, metrics, checked.verdicts)
+    record = with_failed_after_start(record, run, checked.verdicts)
     record = with_failed_undo(record, run, checked.verdicts)
     return with_undeclared_limits(record, metrics)
 

@@ -112,6 +112,8 @@ class RuntimeRecord(Struct, frozen=True, kw_only=True):
     """The warning about servers that communicate outside the simulated network, if they do."""
     failed_undo: str = ""
     """The warning about an administrative operation that could not be undone, if there is one."""
+    failed_after_start: str = ""
+    """The description of an `after_start` step that did not succeed after the faults, if there is one."""
     needs_control_run: bool = False
     """Whether an application failed to serve after a kill during its first start. It may fail without faults too."""
 

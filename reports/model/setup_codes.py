@@ -14,6 +14,7 @@ SKIPPED_TIME: Final = "skipped-time"
 LARGE_VALUES: Final = "large-values"
 CHOSEN_SIZE: Final = "chosen-size"
 FAILED_UNDO: Final = "failed-undo"
+FAILED_AFTER_START: Final = "failed-after-start"
 UNREPRODUCED_WALK: Final = "unreproduced-walk"
 
 SETUP_CODES: Final = (
@@ -29,6 +30,7 @@ SETUP_CODES: Final = (
     LARGE_VALUES,
     CHOSEN_SIZE,
     FAILED_UNDO,
+    FAILED_AFTER_START,
     UNREPRODUCED_WALK,
 )
 """Neither more seeds nor longer runs help with these, so campaigns and test suites tolerate no such run."""

@@ -103,12 +103,15 @@ class CompatFlags(Struct, frozen=True):
     """Whether a workload that reads each server needs a client for each, to pass or to report a write as gone."""
     probes_spare_compared_keys: bool = True
     """Whether liveness probes write a separate key if the adapter compares its replicas."""
+    has_strict_http: bool = True
+    """Whether `Http` asks for uncompressed responses, and identifies a redirect's target only by host and port."""
     has_dense_search: bool = True
     """Whether a search has dense walks, varies the system's knobs, and gives some random runs five servers."""
 
 
 _PLANNER_8: Final = CompatFlags(
     has_dense_search=False,
+    has_strict_http=False,
     probes_spare_compared_keys=False,
     requires_every_server=False,
     avoids_dequeue_timeouts=False,

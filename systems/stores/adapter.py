@@ -28,6 +28,7 @@ from .client import StoreClient
 from .command import Command, shell_operator_in, split_command
 from .fields import Fields, FieldSettings
 from .http import Http
+from .http_channel import HttpChannel
 from .process import Process
 from .process_channel import ProcessChannel
 from .protocol import Arguments, Kind, StoreProtocol, TcpProtocol, Template
@@ -53,7 +54,8 @@ class StoreAdapter(Adapter):
     bootstrap: Text
     join: Text
     writes_to: str  # The server or group that gets all writes, or "" if any server may get them.
-    after_start: Callable[[Site], object] | None  # The `set_up` argument of `store`.
+    set_up_function: Callable[[Site], object] | None
+    after_start_function: Callable[[Site], object] | None
     admin: Mapping[str, AdminStep | tuple[AdminStep, AdminStep]]
 
     _is_store = True
@@ -100,9 +102,11 @@ class StoreAdapter(Adapter):
             with closing(StoreClient(first, (), self.kinds, partial(self._channel, subject=site))) as client:
                 client.call("join", Arguments())
 
-    def set_up(self, site: Site) -> None:
-        if self.after_start is not None:
-            self.after_start(site)
+    def set_up(self, site: Site) -> object:
+        return self.set_up_function(site) if self.set_up_function else None
+
+    def after_start(self, site: Site) -> object:
+        return self.after_start_function(site) if self.after_start_function else None
 
     def connect(self, site: Site) -> StoreClient:
         fallbacks = [server.name for server in site.others if group_of(self, server).clients]
@@ -119,6 +123,8 @@ class StoreAdapter(Adapter):
             return ClassChannel(self.client, site)
         if isinstance(self.client, Process):
             return ProcessChannel(self.client, self.settings, site, subject or site)
+        if isinstance(self.client, Http) and site.has_strict_http:
+            return HttpChannel(self.client, self.settings, site, subject or site)
         channel = TcpChannel if isinstance(self.client, TcpProtocol) else CommandChannel
         return channel(self.client, self.settings, site, subject or site)
 
@@ -149,7 +155,8 @@ def send_admin_request(database: Adapter, site: Site, request: str) -> None:
         channel = database._channel(site)
     else:
         plain_http = Http(read="GET /{key}", write="PUT /{key} {value}")  # These two are required, but never sent.
-        channel = TcpChannel(plain_http, FieldSettings(Path(), "{endpoint}", ",", {}), site, site)
+        channel_class = HttpChannel if site.has_strict_http else TcpChannel
+        channel = channel_class(plain_http, FieldSettings(Path(), "{endpoint}", ",", {}), site, site)
     assert isinstance(channel, ProtocolChannel)
     with closing(channel):
         channel.administer(request)
@@ -188,7 +195,7 @@ def may_contact_any_server(database: Adapter) -> bool:
 
 def is_sans_io(database: Adapter) -> TypeGuard[StoreAdapter]:
     """Whether the adapter reaches servers only through `site.dial`, and uses no clock, process or thread."""
-    return _uses_only_its_client(database) and isinstance(database.client, TcpProtocol)
+    return _uses_only_its_client(database) and isinstance(database.client, TcpProtocol) and not database.client.tls
 
 
 def clears_environment(database: Adapter) -> bool:
@@ -198,10 +205,10 @@ def clears_environment(database: Adapter) -> bool:
 
 
 def _uses_only_its_client(database: Adapter) -> TypeGuard[StoreAdapter]:
-    """Whether this is a store without `set_up` or `admin` functions, or a supported database among its servers."""
+    """Whether this is a store without functions that may perform I/O, or a supported database among its servers."""
     if not isinstance(database, StoreAdapter):
         return False
-    has_functions = database.after_start is not None or any(map(callable, steps_of(database)))
+    has_functions = any(map(callable, (database.set_up_function, database.after_start_function, *steps_of(database))))
     return not has_functions and not any(group.database for group in database.groups.values())
 
 

@@ -13,7 +13,7 @@ from typing import Final
 from splitbrain.errors import UsageError
 from splitbrain.support.units import SECOND, Duration
 
-from ..admin import steps_of
+from ..admin import is_function_of_site, steps_of
 from ..course_lab import CourseLab
 from ..database import SERVER, Adapter, AdminStep, Group, Program, Site
 from ..external.declare import MINORITY, deploy, external
@@ -21,9 +21,9 @@ from ..knobs import Knob, require_knobs
 from ..system import NamedWorkload, System, Tolerance
 from .adapter import CommandLine, StoreAdapter, StoreAdapterWithRoles, Text
 from .command import split_command
-from .fields import CLUSTER_FIELDS, SERVER_FIELDS, FieldSettings, fields_in, require_known_fields
+from .fields import CLUSTER_FIELDS, SECRET_FIELDS, SERVER_FIELDS, FieldSettings, fields_in, require_known_fields
 from .process import TIMEOUT_NS, Process
-from .protocol import Arguments, Kind, StoreProtocol
+from .protocol import Arguments, Kind, StoreProtocol, TcpProtocol
 
 HEAD_START: Final = "5s"
 """The time in which the first server elects itself. Many servers silently drop a join that comes earlier."""
@@ -52,6 +52,8 @@ def store(
     bootstrap: Text = "",
     join: Text = "",
     set_up: Callable[[Site], object] | None = None,
+    after_start: Callable[[Site], object] | None = None,
+    unprivileged: bool = False,
     admin: Mapping[str, AdminStep | tuple[AdminStep, AdminStep]] = {},
     groups: Mapping[str, Group] = {},
     localhost_ports: Sequence[int] | Mapping[str, Sequence[int]] = (),
@@ -88,7 +90,11 @@ def store(
         bootstrap: Extra arguments for the first start of the first server.
         join: Extra arguments for the first start of the other servers, which then start one by one.
         set_up: A function that is called with the first server's `Site` once all servers listen. It is called again
-            if it raises OSError, Refused or Unknown.
+            if it raises OSError, Refused or Unknown. If it returns a mapping such as `{"token": token}`, requests have
+            `{secrets.token}`, and functions and client classes have `site.secrets["token"]`.
+        after_start: A function that is called with each server's `Site` after `set_up`, and after each restart once
+            the server listens. It is called again if it fails.
+        unprivileged: True to run the servers as a user other than root.
         admin: Administrative operations to inject as faults, by name. Each is a request such as `"POST /compact"`, a
             function of the server's `Site`, or a pair of these whose second step undoes the first.
         groups: The kinds of servers, in the order in which they start.
@@ -115,6 +121,11 @@ def store(
             raise UsageError(f"store(): {argument} is {value!r:.80}: pass a dictionary")
     if not isinstance(lab, CourseLab | None):
         raise UsageError(f"store(): lab is {lab!r:.80}: pass a CourseLab, or leave it out")
+    for argument, function in {"set_up": set_up, "after_start": after_start}.items():
+        if function is not None and not is_function_of_site(function):
+            raise UsageError(f"store(): {argument} is {function!r:.80}: pass a regular function that takes a Site")
+    if type(unprivileged) is not bool:
+        raise UsageError(f"store(): unprivileged is {unprivileged!r:.80}: pass True or False")
     kinds = _request_kinds(client)
     adapter_class = StoreAdapterWithRoles if "status" in kinds else StoreAdapter
     adapter = adapter_class(
@@ -127,7 +138,8 @@ def store(
         bootstrap=bootstrap,
         join=join,
         writes_to=writes_to,
-        after_start=set_up,
+        set_up_function=set_up,
+        after_start_function=after_start,
         admin=admin,
     )
     require_knobs(knobs)
@@ -137,6 +149,7 @@ def store(
     if writes_to and writes_to not in (known := [*groups, *deploy(servers, None, groups).servers]):
         raise UsageError(f"store(): writes_to is {writes_to!r:.80}: choose from {', '.join(known)}")
     adapter.ports = (port,) if port else ()
+    adapter.unprivileged = unprivileged
     adapter.localhost_ports = localhost_ports
     adapter.groups = _starting_in_turn(groups) if join or "join" in kinds else groups
     adapter.programs = _programs(adapter.command.values(), source.parent)
@@ -238,7 +251,8 @@ def _require_usable_knobs(adapter: StoreAdapter, knobs: Iterable[str], groups: M
 def _templates_of(adapter: StoreAdapter) -> list[object]:
     """Return the store's template strings, and the user's functions and classes that receive a `Site`."""
     client, settings = adapter.client, adapter.settings
-    templates: list[object] = [settings.peer, adapter.bootstrap, adapter.join, adapter.after_start, *adapter.files]
+    templates: list[object] = [settings.peer, adapter.bootstrap, adapter.join, *adapter.files]
+    templates += (adapter.set_up_function, adapter.after_start_function)
     for mapping in (adapter.command, adapter.env, adapter.files, settings.custom):
         templates += mapping.values()
     templates += steps_of(adapter)
@@ -272,15 +286,24 @@ def _require_valid_templates(adapter: StoreAdapter, options: Iterable[str], grou
         require_known_fields(f"files[{name!r}]", text, server_fields)
         if Path(name).is_absolute() or ".." in Path(name).parts:
             raise UsageError(f"store(): the file {name} is outside the server's directory: pass a relative path")
+    _require_valid_client_templates(adapter, server_fields)
+
+
+def _require_valid_client_templates(adapter: StoreAdapter, server_fields: Sequence[str]) -> None:
+    client_fields = (*server_fields, SECRET_FIELDS) if adapter.set_up_function else server_fields
     for request in (step for step in steps_of(adapter) if isinstance(step, str)):
         if not isinstance(adapter.client, StoreProtocol):
             raise UsageError(f"store(): a client class cannot send {request!r:.80}: pass a function in `admin`")
         adapter.client.require_valid_request(request)
-        require_known_fields("admin", request, server_fields)
+        require_known_fields("admin", request, client_fields)
     if isinstance(adapter.client, Process):
-        require_known_fields("the client's command", adapter.client.command, (*server_fields, "client"))
-        split_command(adapter.client.command, settings.here)
+        require_known_fields("the client's command", adapter.client.command, (*client_fields, "client"))
+        split_command(adapter.client.command, adapter.settings.here)
     if isinstance(adapter.client, StoreProtocol):
         headers = getattr(adapter.client, "headers", {})
         for name, template in (*adapter.client.templates.items(), *headers.items()):
-            require_known_fields(name, template, (*Arguments._fields, *server_fields))
+            fields = server_fields if name == "join" else client_fields  # A join precedes `set_up`.
+            require_known_fields(name, template, (*Arguments._fields, *fields))
+    if isinstance(adapter.client, TcpProtocol) and adapter.client.tls:
+        for name, template in adapter.client.tls._templates.items():
+            require_known_fields(name, template, client_fields)

@@ -20,6 +20,8 @@ from .quoting import masked, unmasked
 SITE_FIELDS: Final = ("name", "number", "address", "port", "endpoint", "directory", "group")
 SERVER_FIELDS: Final = (*SITE_FIELDS, "index", "member", "count", "here")
 CLUSTER_FIELDS: Final = ("peers", "cluster", "first")
+SECRET_FIELDS: Final = "secrets.NAME"
+"""Stands for all fields such as `{secrets.token}`, whose names are known only after `set_up`."""
 _FIELD_OR_BRACE: Final = re.compile(r"(\{[A-Za-z_][\w.-]*(?::\d+d?)?\})|[{}]")
 
 
@@ -83,9 +85,28 @@ class Fields:
                 listed = [fields for server, fields in group.items() if server != site.name]
             case _ if name in site.options:
                 return site.options[name]
+            case "secrets" if name not in site.groups.values():
+                return _SecretFields(site, self._quotes_paths)
             case _:  # The name of a group, which lists its servers.
                 listed = [Fields(settings, each) for each in site.servers(name)]
         return settings.separator.join(map(str, listed))
+
+
+@dataclass(frozen=True)
+class _SecretFields:
+    """For `{secrets.token}`. In a command, a secret remains one word, as a path does."""
+
+    _site: Site
+    _is_in_command: bool
+
+    def __getattr__(self, name: str) -> str:
+        secret = self._site.secrets[name]
+        text = secret.decode(errors="replace") if isinstance(secret, bytes) else str(secret)
+        return masked(text) if self._is_in_command else text
+
+
+def uses_secrets(template: str) -> bool:
+    return any(map(_is_secret_field, fields_in(template)))
 
 
 def require_known_fields(argument: str, template: object, known: Collection[str]) -> None:
@@ -100,13 +121,20 @@ def require_known_fields(argument: str, template: object, known: Collection[str]
         raise UsageError(f"store(): {argument}: {error}: double all literal braces, or none") from None
     for name in used:
         field = name.removeprefix("first.") if "first" in known else name
-        if field not in known:
+        if _is_secret_field(field) and "secrets" not in known:
+            if SECRET_FIELDS not in known:
+                raise UsageError(f"store(): {argument} cannot use {{{name}}}: only requests after a `set_up` have it")
+        elif field not in known:
             raise UsageError(f"store(): {argument} has the unknown field {{{name}}}: choose from {', '.join(known)}")
 
 
 def fields_in(template: str) -> list[str]:
     """Return the names of a template's fields. Raises ValueError for unbalanced braces."""
     return [name for _, name, _, _ in Formatter().parse(_format_string(template)) if name is not None]
+
+
+def _is_secret_field(name: str) -> bool:
+    return bool(re.fullmatch(r"secrets\.[\w-]+", name))
 
 
 @lru_cache(256)

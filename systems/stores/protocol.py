@@ -17,9 +17,10 @@ import re
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import ClassVar, Final, Literal, NamedTuple, Protocol, TypeAlias
+from typing import TYPE_CHECKING, ClassVar, Final, Literal, NamedTuple, Protocol, TypeAlias
 
 from splitbrain.errors import UsageError
+from splitbrain.support.loading import resolve
 
 from .exchange import Meaning
 from .responses import (
@@ -34,6 +35,9 @@ from .responses import (
     matching_patterns,
 )
 from .values import STORED_VALUE
+
+if TYPE_CHECKING:
+    from .tls import Tls  # Most clients need no OpenSSL.
 
 Kind: TypeAlias = Literal["read", "write", "append", "cas", "create", "status", "join"]
 Result: TypeAlias = str | bool | None
@@ -132,7 +136,7 @@ class StoreProtocol:
     def interpret(self, kind: Kind, response: Response, names_other_server: Callable[[], object]) -> Meaning:
         """Return the meaning of the response to any request but `status`.
 
-        `names_other_server()` says whether the response mentions another server. `Http` needs that for redirects.
+        `names_other_server()` says whether the response points to another server. `Http` needs that for redirects.
         """
         # `unknown=""` applies only to reads, because the same store may acknowledge a write with an empty response.
         if any(kind == "read" or pattern != "" for pattern in matching_patterns(self.unknown, response)):
@@ -228,6 +232,12 @@ class TcpProtocol(StoreProtocol, ABC):
     """A protocol with one response for each request on a TCP connection."""
 
     keep_alive: bool = True
+    tls: "Tls | None" = None
+
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        if self.tls is not None and not isinstance(self.tls, resolve("splitbrain.systems.stores.tls:Tls")):
+            raise UsageError(f'{type(self).__name__}(): tls is {self.tls!r:.80}: pass a Tls, as in Tls(ca="ca.pem")')
 
     @abstractmethod
     def codec(self, endpoint: str, fill: Callable[[str], str]) -> Codec:

@@ -17,10 +17,10 @@ _SCRIPT_PART: Final = re.compile(r"""\\.|'[^']*'|"(?:\\.|[^"\\])*"|[^\\'"]+""", 
 """An escaped character, a quoted string, or unquoted text."""
 
 
-def masked(path: Path) -> str:
+def masked(path: Path | str) -> str:
     """Replace a path that needs quotes with a token that needs none: its bytes in hex, between null bytes."""
     text = str(path)
-    return text if shlex.quote(text) == text else f"\0{bytes(path).hex()}\0"
+    return text if shlex.quote(text) == text else f"\0{os.fsencode(path).hex()}\0"
 
 
 def unmasked(line: str) -> str:

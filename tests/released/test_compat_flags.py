@@ -38,6 +38,7 @@ RUNS = {
     "has_faults_of_services": "service-partition",
     "has_large_ids": "app-4",
     "has_slow_transactions": "transactions",
+    "has_strict_http": "http",
     "hides_bytecode": "machine-2",
     "holds_first_writes": "machine-2",
     "inherits_every_stage": "app-7",

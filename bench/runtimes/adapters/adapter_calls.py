@@ -6,16 +6,21 @@ adapter. A group of servers, such as an application's Redis, may have a separate
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
+from typing import TypeAlias
 
 from splitbrain.errors import ContractError
 from splitbrain.support.loading import resolve
 from splitbrain.support.tracebacks import line_of
 from splitbrain.systems.database import Adapter, Connection, Refused, Site, Unknown
 from splitbrain.systems.groups import adapter_of, clients_adapter_of, defines
+from splitbrain.systems.set_up_secrets import Secrets, secrets_in
 
 from ..processes.clients.worker import WorkerCode
 from .adapter_errors import calling
-from .commands import commands_of, environment_of
+from .commands import commands_of, environment_of, user_prefix
+
+StepResult: TypeAlias = str | Secrets
+"""The reason to retry a startup step, or after a success the secrets that it has returned."""
 
 
 def named(system: str, workload: str) -> WorkerCode:
@@ -46,7 +51,8 @@ def prepare(database: Adapter, site: Site) -> None:
 
 def commands(database: Adapter, site: Site) -> tuple[Sequence[Sequence[str]], Mapping[str, str]]:
     """The server's commands, and their environment."""
-    return commands_of(database, site), environment_of(database, site)
+    prefixed = [[*user_prefix(database, site), *command] for command in commands_of(database, site)]
+    return prefixed, environment_of(database, site)
 
 
 def ready(database: Adapter, site: Site) -> bool:
@@ -59,22 +65,22 @@ def role(database: Adapter, site: Site) -> str:
     return adapter.role(site)
 
 
-def before_start(database: Adapter, site: Site) -> str:
-    """Run the adapter's `before_start`. Return "" on success, or the reason to retry."""
+def before_start(database: Adapter, site: Site) -> StepResult:
     return _attempt("before_start", database, site)
 
 
-def request_join(database: Adapter, site: Site) -> str:
-    """Ask for the server to join its cluster. Return "" on success, or the reason to retry."""
+def request_join(database: Adapter, site: Site) -> StepResult:
     return _attempt("request_join", database, site)
 
 
-def set_up(database: Adapter, site: Site) -> str:
-    """Set up the cluster. Return "" on success, or the reason to retry."""
+def set_up(database: Adapter, site: Site) -> StepResult:
     adapter, client_site = clients_adapter_of(database, site)
     # If clients connect through a group's adapter, its setup runs before that of the system.
-    reason = "" if adapter is database else _attempt("set_up", adapter, client_site)
-    return reason or _attempt("set_up", database, site)
+    of_group = Secrets() if adapter is database else _attempt("set_up", adapter, client_site)
+    if isinstance(of_group, str):
+        return of_group
+    of_system = _attempt("set_up", database, site)
+    return of_system if isinstance(of_system, str) else Secrets(of_group | of_system)
 
 
 def differences(database: Adapter, sites: Sequence[Site]) -> str:
@@ -96,14 +102,13 @@ def add_member(database: Adapter, site: Site, member: Site) -> None:
     database.add_member(site, member)
 
 
-def _attempt(method: str, database: Adapter, site: Site) -> str:
+def _attempt(method: str, database: Adapter, site: Site) -> StepResult:
     retryable_errors: tuple[type[Exception], ...] = (Refused, Unknown, OSError, *database.refused, *database.unknown)
     with calling(method, site.name):
         try:
-            getattr(database, method)(site)
+            return secrets_in(getattr(database, method)(site))
         except retryable_errors as error:
             return str(database.translated(error)) or type(error).__name__
-    return ""
 
 
 def _failure_message(run_check: Callable[[], str | None]) -> str:

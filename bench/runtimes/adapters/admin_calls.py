@@ -210,7 +210,8 @@ class AdminCalls:
         except (Refused, Unknown, OSError, HTTPException, SubprocessError) as error:
             if (isinstance(error, _FILE_ERRORS) and error.filename) or out_of_files(error):
                 raise
-            reason = truncate_text(encodable(" ".join(str(error).split())), MAX_REASON_CHARACTERS)
+            message = self._backend.mask.apply(str(error))
+            reason = truncate_text(encodable(" ".join(message.split())), MAX_REASON_CHARACTERS)
             return _Outcome("refused" if isinstance(error, Refused) else "unknown", reason)
         return _Outcome("ok")
 

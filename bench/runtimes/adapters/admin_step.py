@@ -1,10 +1,11 @@
-"""Runs one step of an administrative operation in a worker, which loads this module only if it needs it."""
+"""Runs `after_start` or an administrative step in a worker, which loads this module only if it needs it."""
 
 from subprocess import CompletedProcess
 
 from splitbrain.support.loading import resolve
 from splitbrain.systems.admin import operations_of
 from splitbrain.systems.database import Adapter, Refused, Site
+from splitbrain.systems.groups import adapter_of
 
 
 def run_step(database: Adapter, site: Site, *, name: str, is_undo: bool) -> None:
@@ -13,7 +14,15 @@ def run_step(database: Adapter, site: Site, *, name: str, is_undo: bool) -> None
     if not callable(step):
         resolve("splitbrain.systems.stores.adapter:send_admin_request")(database, site, step)
         return
-    result = step(site)
+    _require_success(step(site))
+
+
+def run_after_start(database: Adapter, site: Site) -> None:
+    adapter, site = adapter_of(database, site)
+    _require_success(adapter.after_start(site))
+
+
+def _require_success(result: object) -> None:
     if result is False:
         raise Refused("the function returned False")
     if isinstance(result, CompletedProcess):

@@ -24,6 +24,7 @@ from ..processes.workspace import Workspace
 from ..runtime import RuntimeRecord, StoppedProcess
 from . import adapter_calls
 from .programs import chosen_programs, find
+from .secret_mask import SecretMask
 from .server import POLL_INTERVAL_SECONDS, Server
 
 CLIENTS: Final = "clients"
@@ -60,6 +61,7 @@ class Backend(ABC):
         self.clients = tuple(f"c{thread}" for thread in range(config.test.clients))
         self.assertions: AssertionFiles | None = None
         """The files to which the workers write assertions."""
+        self.mask = SecretMask()
         self._launcher: Launcher | None = None
 
     @abstractmethod

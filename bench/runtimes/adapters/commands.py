@@ -9,6 +9,7 @@ from typing import TypeGuard
 
 from splitbrain.errors import ContractError
 from splitbrain.systems.database import Adapter, Site
+from splitbrain.systems.external.commands import unprivileged_prefix
 from splitbrain.systems.groups import adapter_of
 
 from ..assertions.files import OUTPUT_VARIABLE
@@ -31,6 +32,12 @@ def commands_of(database: Adapter, site: Site) -> Sequence[Sequence[str]]:
             "arguments, as in [['redis-server', '--port', '7000']]"
         )
     return argument_lists
+
+
+def user_prefix(database: Adapter, site: Site) -> tuple[str, ...]:
+    """Return the prefix that selects the user of the server's commands. Call it on the machine that runs them."""
+    adapter, _ = adapter_of(database, site)
+    return unprivileged_prefix() if adapter.unprivileged is True else ()
 
 
 def environment_of(database: Adapter, site: Site) -> dict[str, str]:

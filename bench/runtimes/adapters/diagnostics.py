@@ -1,10 +1,11 @@
 """Explains why a server exited or is not ready, from its log, its ports and the limits of the simulator."""
 
+import re
 from collections.abc import Mapping
 
 from splitbrain.errors import ContractError, UsageError
 from splitbrain.systems.database import Adapter
-from splitbrain.systems.groups import defines
+from splitbrain.systems.groups import defines, is_declared_store
 
 from ..crash import describe_exit_code, error_in
 from .backend import Backend
@@ -12,6 +13,7 @@ from .log_summary import log_summary
 from .server import Server
 
 _JOB_ADVICE = "; if it is meant to end, give it `x-splitbrain: {once: true}`, or run it in an adapter's `before_start`"
+_REFUSES_ROOT = re.compile(r'\b(run|running|started) as (the )?"?root\b|"root" execution', re.IGNORECASE)
 
 
 class ServerDiagnostics:
@@ -27,7 +29,10 @@ class ServerDiagnostics:
 
     def describe_exit(self, server: Server, code: int) -> str:
         status = describe_exit_code(code)
-        return f"{server.name} exited unexpectedly, {status}: {self.quote_log(server)}{self.job_advice(code)}"
+        log = self.quote_log(server)
+        refuses_root = is_declared_store(server.adapter) and not server.site.is_restart and _REFUSES_ROOT.search(log)
+        advice = "; if it refuses root, pass `unprivileged=True` to store()" if refuses_root else self.job_advice(code)
+        return f"{server.name} exited unexpectedly, {status}: {log}{advice}"
 
     def describe_not_ready(self, server: Server) -> str:
         endpoints = (*server.listens_at(), *(f"{endpoint} (UDP)" for endpoint in server.udp_ports()))

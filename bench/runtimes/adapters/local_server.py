@@ -16,7 +16,7 @@ from ..processes.shims.power import Outage, synchronously_written_file
 from ..processes.shims.preload import together
 from ..processes.workspace import Process
 from . import adapter_calls
-from .commands import commands_of, environment_of
+from .commands import commands_of, environment_of, user_prefix
 from .listening import listening_endpoints, udp_ports
 from .programs import relative_path_hint
 from .server import Server
@@ -61,6 +61,7 @@ class LocalServer(Server):
         if self._pids:  # After an upgrade or a deploy: the shutdown period is over.
             self.end_processes()
         prefix = (*(self.interceptor.prefix if self.interceptor else ()), *self._prefix)
+        prefix += user_prefix(self.database, self.site)
         self.commands = commands_of(self.database, self.site)
         shims = [shim.environment() for shim in (self.clock, self.disk) if shim is not None]
         environment = together(environment_of(self.database, self.site), *shims)  # Joins LD_PRELOAD lists.

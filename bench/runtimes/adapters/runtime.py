@@ -31,7 +31,7 @@ from splitbrain.support.interrupts import INTERRUPTS
 from splitbrain.support.units import SECOND
 from splitbrain.systems.admin import ignored_mapping_warning
 from splitbrain.systems.database import READS, Check, Site, supports_membership_changes
-from splitbrain.systems.groups import defines
+from splitbrain.systems.groups import defines, is_declared_store
 from splitbrain.systems.stores.adapter import has_process_client, may_contact_any_server, shell_syntax_warning
 
 from ...definition.catalogue import STALE_READS, bundled
@@ -117,7 +117,10 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         with ExitStack() as stack:
             stack.enter_context(rare_collections())  # Run the garbage collector less often, for speed.
             self._workspace = stack.enter_context(closing(Workspace(config.data)))
-            self._backend = backend = stack.enter_context(closing(new_backend(config, self._workspace)))
+            self._backend = backend = new_backend(config, self._workspace)
+            if config.logs:
+                stack.callback(backend.mask.overwrite_logs, config.logs)  # Runs once all processes have ended.
+            stack.callback(backend.close)
             self._assertions = Collector(lambda: backend.clock.origin + backend.clock.now)
             backend.collect_assertions(self._assertions.deliver_from(CLIENTS))
             binaries, upgrade_binaries = backend.programs()
@@ -227,6 +230,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             self._note_shell_syntax(error)
             self.close()
             self._note_failed_assertion(error)
+            self._backend.mask.overwrite_error(error)
             raise
         return self
 
@@ -243,6 +247,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             if isinstance(error, Exception | None):  # Not after Ctrl-C.
                 self._coverage_warnings = self._untested_servers()  # The back end must still be open.
         self._note_failed_assertion(error)
+        self._backend.mask.overwrite_error(error)
 
     @property
     def now(self) -> int:
@@ -251,7 +256,8 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
     def perform(self, action: Action) -> None:
         if isinstance(action, Invoke) and self._reads_own_server and self._is_healed:
             self._return_to_own_server(action)
-        super().perform(action)
+        with self._backend.mask.errors():
+            super().perform(action)
         if isinstance(action, Invoke):
             self._inbox.record_invocation(self._clients[action.thread], action.op)
 
@@ -296,6 +302,11 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
 
     def advance(self, until: int | None) -> list[RuntimeEvent]:
         """Run until there are events to report, and return them. Return [] at the time `until` (nanoseconds)."""
+        mask = self._backend.mask
+        with mask.errors():
+            return mask.events(self._advance(until), masks_outputs=is_declared_store(self._database))
+
+    def _advance(self, until: int | None) -> list[RuntimeEvent]:
         self._poll_servers()
         if self._healing and not self._events:
             self._backend.await_network()
@@ -329,15 +340,16 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             warnings=self._warnings(),
             caveats=tuple(self._admin.caveats(self._injector.effects.values())),
             failed_undo=self._admin.failed_undo,
+            failed_after_start=self._startup.failed_after_start,
             read_contacts=self._served.contacts or {},
             spans=self._recorder.spans,
             moments=self._injector.points.observed_triggers,
             file_operations=self._injector.points.operations,
             servers=self._recorder.record(logs, self._end_time or self.now, self._round_trips.early),
         )
-        return self._assertions.added_to(
-            self._backend.extend_record(record), self._end_time or self.now, self._clock.origin
-        )
+        record = self._backend.extend_record(record)
+        record = self._assertions.added_to(record, self._end_time or self.now, self._clock.origin)
+        return self._backend.mask.record(record)
 
     def _warnings(self) -> tuple[str, ...]:
         optional = [*self._coverage_warnings, self._workspace.problem, shell_syntax_warning(self._database)]
@@ -379,8 +391,10 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
 
     def findings(self) -> tuple[Finding, ...]:
         """Check the servers after the workload. If a check cannot finish, the run does not pass."""
-        failed = self._run_checks(self._database.checks())
-        return (*failed, *self._final_checks.check_convergence(sorted(self._inbox.keys)))
+        mask = self._backend.mask
+        with mask.errors():
+            failed = self._run_checks(self._database.checks())
+            return mask.apply((*failed, *self._final_checks.check_convergence(sorted(self._inbox.keys))))
 
     def _run_checks(self, checks: Sequence[Check]) -> tuple[Finding, ...]:
         """Run the adapter's checks against a running server. Raises CrashError if a server crashes meanwhile."""
@@ -430,7 +444,8 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
 
     def _start(self) -> None:
         """Start the cluster and the clients, then reset the run's clock to 0."""
-        self._startup.start(setup_server=next(iter(self._sites)))
+        secrets = self._startup.start(setup_server=next(iter(self._sites)))
+        self._sites = {name: replace(site, secrets=secrets) for name, site in self._sites.items()}
         self._clients = [self._new_client(name) for name in self._contacts]
         self._backend.begin(self._injector)
         self._clock.origin += self._clock.now

@@ -31,6 +31,7 @@ def sites_of(config: RuntimeConfig, database: Adapter, backend: Backend, binarie
             groups=dict(config.deployment.groups),
             group_ports=ports_of(database),
             has_large_values=has_large_values,
+            has_strict_http=test.rules.has_strict_http,
             localhost_ports=localhost_ports(database, names),
         )
         for name in names

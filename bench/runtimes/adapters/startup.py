@@ -10,9 +10,11 @@ from splitbrain.reports.model.origin import CRASH, Origin
 from splitbrain.support.units import SECOND, seconds_of
 from splitbrain.systems.database import Adapter, Site
 from splitbrain.systems.groups import defines, reports_roles
+from splitbrain.systems.set_up_secrets import Secrets
 
 from ..crash import CrashError
-from . import adapter_calls
+from ..processes.clients.launcher import GRACE_SECONDS
+from . import adapter_calls, after_start
 from .adapter_errors import calling
 from .backend import Backend
 from .client_port import WrongPortDetector
@@ -46,6 +48,8 @@ class ClusterStartup:
         watch: Callable[[str], None],
         on_failed_start: Callable[[Server, str], None],
     ) -> None:
+        self.failed_after_start = ""
+        """Describes an `after_start` that did not succeed after the faults."""
         self._database = database
         self._backend = backend
         self._servers = servers
@@ -57,7 +61,7 @@ class ClusterStartup:
         self._clock = backend.clock
         self._on_progress = backend.config.on_progress
 
-    def start(self, setup_server: str) -> None:
+    def start(self, setup_server: str) -> Secrets:
         """Start the servers in the order of their groups, and set up the cluster through `setup_server`."""
         for server in self._servers.values():
             with calling("prepare", server.name):
@@ -80,19 +84,29 @@ class ClusterStartup:
                 )
 
         setup_site = self._servers[setup_server].site
-        self._retry(adapter_calls.set_up, replace(setup_site, timeout=SETUP_TIMEOUT_SECONDS), "set up")
+        secrets = self._retry(adapter_calls.set_up, replace(setup_site, timeout=SETUP_TIMEOUT_SECONDS), "set up")
+        self._backend.mask.add(secrets)
+        for server in self._servers.values():
+            server.finish_set_up(secrets)
+        if any(server.needs_set_up for server in self._servers.values()):
+            self.wait_until_ready()
         # Restart policies and checks are typical of applications, whose workers may have no port to poll.
         if self._restarts or defines(self._database, "checks"):
             self._wait_until_started()
         if self._backend.config.test.rules.looks_for_roles_after_set_up:  # False only in replays of old runs.
             self._refresh_roles()
+        return secrets
 
     def wait_until_ready(self, *, is_healing: bool = False) -> None:
         """Wait for all started servers. `is_healing` is true for the wait after fault injection."""
         limit = seconds_of("starts_within", self._database.starts_within)
         deadline = self._clock.now + limit * SECOND
+        if is_healing and any(server.after_start.is_declared for server in self._servers.values()):
+            # An attempt that a fault has interrupted must time out before the next one begins.
+            deadline += (after_start.TIMEOUT_SECONDS + GRACE_SECONDS) * SECOND
+        awaited = [*self._servers.values()]
         wrong_ports = {name: WrongPortDetector(server) for name, server in self._servers.items()}
-        while waiting := [server for server in self._servers.values() if server.is_awaited]:
+        while waiting := [server for server in awaited if server.is_awaited]:
             self._supervisor.members.advance()
             self._restarts.advance()
             for server in waiting:
@@ -106,12 +120,17 @@ class ClusterStartup:
                     raise ContractError(
                         f"{wrong_ports[server.name].explanation()}. {self._diagnostics.quote_log(server)}"
                     )
+                elif self._clock.now > deadline and (problem := server.after_start.problem):
+                    message = f"after_start did not succeed on {server.name} within {limit:g} s: {problem}"
+                    if not is_healing:
+                        raise ContractError(f"{message}. {self._diagnostics.quote_log(server)}")
+                    self.failed_after_start = message  # Not a crash, because the function may be at fault.
+                    awaited.remove(server)
                 elif self._clock.now > deadline:
                     reason = self._diagnostics.describe_not_ready(server)
                     self._on_failed_start(server, f"{server.name} was not ready within {limit:g} s: {reason}")
-            self._on_progress(
-                "; ".join(f"{server.name}: {server.not_ready_reason}" for server in waiting if server.not_ready_reason)
-            )
+            reasons = (f"{server.name}: {server.not_ready_reason}" for server in waiting if server.not_ready_reason)
+            self._on_progress(self._backend.mask.apply("; ".join(reasons)))
             self._clock.sleep(POLL_INTERVAL_SECONDS / 4)
 
     def _batches(self) -> list[list[str]]:
@@ -169,21 +188,22 @@ class ClusterStartup:
                 server.reset_readiness()
             self.wait_until_ready()
 
-    def _retry(self, step: Callable[[Adapter, Site], str], site: Site, goal: str) -> None:
+    def _retry(self, step: Callable[[Adapter, Site], adapter_calls.StepResult], site: Site, goal: str) -> Secrets:
         """Call a startup step until it returns no reason to wait. `goal` completes "n1 could not be ..."."""
         limit = seconds_of("starts_within", self._database.starts_within)
         deadline = self._clock.now + limit * SECOND
         reasons = []
         try:
             with closing(self._backend.caller(site.name)) as call:
-                while reason := call(step, site):
-                    reasons.append(reason)
-                    self._on_progress(f"{site.name} cannot be {goal} yet: {reason}")
+                while isinstance(result := call(step, site), str):
+                    reasons.append(result)
+                    self._on_progress(f"{site.name} cannot be {goal} yet: {result}")
                     if self._clock.now > deadline:
                         # The first reason, and the latest if it differs.
-                        both = "; later ".join(dict.fromkeys((reasons[0], reason)))
+                        both = "; later ".join(dict.fromkeys((reasons[0], result)))
                         raise ContractError(f"{site.name} could not be {goal} within {limit:g} s: {both}")
                     self._clock.sleep(2 * POLL_INTERVAL_SECONDS)
                     self._restarts.advance()
         except OSError as error:
             raise ContractError(f"{site.name} could not be {goal}: {error}") from None
+        return result

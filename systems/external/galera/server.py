@@ -37,6 +37,7 @@ class Galera(Adapter):
     """The adapter for a Galera cluster."""
 
     ports = (PORT, REPLICATION_PORT)
+    unprivileged = True
     programs = {
         "mariadbd": Program(install=INSTALL, places=("/usr/sbin/mariadbd",)),
         "mariadb-install-db": Program(install=INSTALL, version=()),
@@ -71,7 +72,7 @@ class Galera(Adapter):
         )
         return [
             [
-                *(*unprivileged_prefix(), *wrapper, site.binary("mariadbd"), "--no-defaults"),
+                *(*wrapper, site.binary("mariadbd"), "--no-defaults"),
                 *(f"--datadir={data}", "--skip-grant-tables"),
                 *(f"--socket={site.directory}/s", f"--pid-file={site.directory}/pid", f"--bind-address={site.address}"),
                 *("--binlog-format=ROW", "--innodb-autoinc-lock-mode=2", "--innodb-log-file-size=8M"),

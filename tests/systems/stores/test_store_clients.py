@@ -103,6 +103,13 @@ def test_read_responses_are_parsed(protocol: Any, response: Any, expected: objec
         (HTTP, http(404), Unknown),
         (HTTP, http(503, "try n2"), Unknown),
         (HTTP, http(302, location="/done"), Unknown),
+        (HTTP, http(302, location="/kv/x?from=n2"), Unknown),
+        (HTTP, http(301, "stored; replica n2"), Unknown),
+        (HTTP, http(302, location="http://n1:7000/n2"), Unknown),
+        (HTTP, http(302, location="http://n2@results:7000/"), Unknown),
+        (HTTP, http(302, location="http://n2:9000/jobs/1"), Unknown),
+        (HTTP, http(302, location="http://[n2:x/"), Unknown),
+        (HTTP, b"HTTP/1.1 200 OK\r\nContent-Encoding: gzip\r\nContent-Length: 2\r\n\r\n\x1f\x8b", Unknown),
         (HTTP, http(303, location="http://n2/done"), Unknown),
         (HTTP, [], Unknown),
         (HTTP, b"", Unknown),
@@ -142,6 +149,7 @@ def test_split_and_truncated_responses(protocol: Any, response: bytes) -> None:
         (HTTP, http(409, '{"me": "n1", "leader": "127.0.0.3:9000"}'), http(200)),
         (HTTP, http(307, location="http://127.0.0.3:7000/kv/x"), http(200)),
         (HTTP, http(302, location="http://n3:7000/kv/x"), http(200)),
+        (HTTP, http(301, location="https://N3:7000/kv/x?via=n2"), http(200)),
         (Redis(), b"-MOVED 1 127.0.0.3:7000\r\n", b"+OK\r\n"),
         (LINES, b"ERR_FOLLOWER of n3.\n", b"ok\n"),
     ],
@@ -218,7 +226,8 @@ def test_json_requests_and_session_fields() -> None:
     client = Client(protocol, servers)
     assert [client("get"), client("append", "3 ")] == ["1 2 ", None]
     assert servers.requests[1] == (
-        b"POST /a HTTP/1.1\r\nHost: 127.0.0.1:7000\r\nX-Seq: 2\r\nContent-Type: application/json\r\n"
+        b"POST /a HTTP/1.1\r\nHost: 127.0.0.1:7000\r\nAccept-Encoding: identity\r\n"
+        b"X-Seq: 2\r\nContent-Type: application/json\r\n"
         b'Content-Length: 28\r\n\r\n{"k": "x", "v": {"s": "3_"}}'
     )
 
@@ -284,3 +293,10 @@ def test_raw_responses_include_the_attempt_that_timed_out() -> None:
     assert client("write", 7) is Unknown
     _, *rows = response_lines(client.connection.store_exchanges)
     assert rows == ["  'PUT /kv/x 7' → 409 '' (not_leader)", "  'PUT /kv/x 7' → no response (unknown)"]
+
+
+@pytest.mark.parametrize(("headers", "expected"), [({}, b"identity"), ({"accept-encoding": "*"}, b"*")])
+def test_http_asks_for_an_uncompressed_response(headers: dict[str, str], expected: bytes) -> None:
+    servers = Servers(n1=[http(200, "1")])
+    assert Client(replace(HTTP, headers=headers), servers)("read") == 1
+    assert re.findall(rb"Accept-Encoding: (\S+)", servers.requests[0]) == [expected]

@@ -159,3 +159,9 @@ def test_remote_assertions_arrive_even_if_they_exceed_a_response(ssh_hosts: sshd
     remote = Remote(hosts=("db1",), python=sys.executable)
     result = run(f"{tmp_path}/asserting_etcd.py:system", seed=1, remote=remote, faults="none", operations=5, clients=1)
     assert (result.found_by, result.record.objection) == (("it holds",), None)
+
+
+def test_a_store_runs_unprivileged_and_is_unsealed(ssh_hosts: sshd.Hosts) -> None:
+    remote = Remote(hosts=("db1",), python=sys.executable)
+    record = run("sealed_stores:unprivileged", remote=remote, mode="real", faults="none", operations=20, rate=50).record
+    assert record.grade == "valid", record.sentence
