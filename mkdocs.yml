@@ -25,12 +25,8 @@ nav:
   - Tutorials:
       - tutorial/stores.md
       - tutorial/nodes.md
-      - Test a C server:
-          - tutorial/find.md
-          - tutorial/fix.md
-          - tutorial/campaign.md
+      - tutorial/server.md
   - Run a campaign:
-      - Bundled stores: how-to/bundled.md
       - Campaigns: how-to/campaigns.md
       - Multiple machines: how-to/bundles.md
       - Model checking: how-to/explore.md
@@ -58,6 +54,7 @@ nav:
       - reference/commands.md
       - reference/campaigns.md
       - reference/faults.md
+      - reference/disks.md
       - reference/workloads.md
       - reference/limits.md
       - reference/reports.md
@@ -66,14 +63,16 @@ nav:
       - reference/json.md
       - reference/models.md
       - reference/histories.md
+      - reference/inference.md
+      - reference/sql.md
       - reference/api.md
       - reference/nodes.md
+      - reference/services.md
       - reference/knobs.md
       - reference/stores.md
       - reference/adapters.md
       - reference/applications.md
       - reference/clusters.md
-      - reference/maelstrom.md
   - Background:
       - explanation/concepts.md
       - explanation/coming-from.md
