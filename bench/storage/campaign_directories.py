@@ -6,12 +6,14 @@ which remains true in a copy of the runs directory, unlike an order by modificat
 
 import os
 import re
+from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
 import msgspec
 
-from .file_names import CAMPAIGN, FAILURE_DB, ROWS
+from .file_names import CAMPAIGN, FAILURE_DB, RERUNS, ROWS
 from .saved_runs import decoded
 
 _NUMBER: Final = r"-([2-9]|[1-9]\d+)"  # The first campaign run has no suffix.
@@ -68,6 +70,26 @@ def newer_campaigns(directory: Path) -> list[Path]:
     return [path for path in same_name if start_time(path) > start_time(directory)]
 
 
+def result_size(directory: Path) -> int:
+    """Return the size of a campaign run's results in bytes. It grows until the campaign ends, and survives copying."""
+    size = 0
+    for name in (ROWS, RERUNS, FAILURE_DB):
+        with suppress(OSError):
+            size += (directory / name).stat().st_size
+    return size
+
+
+def has_missed_results(directory: Path, earlier: Sequence[Path]) -> bool:
+    """Return whether any of the `earlier` campaign runs stored results after this one had loaded its history."""
+    sizes = (decoded(directory / FAILURE_DB, _FailureDatabase) or _FailureDatabase()).loaded_sizes
+    if sizes is None:
+        return False
+    # Without its predecessor, as after a download from CI, it continues a history that is not stored here.
+    if sizes and not is_campaign(directory.parent / [*sizes][-1]):
+        return False
+    return any(result_size(path) > sizes.get(path.name, 0) for path in earlier)
+
+
 def start_time(directory: Path) -> float:
     """Return when a campaign run started, in Unix time; 0 if none of its runs has finished."""
     try:
@@ -116,3 +138,4 @@ class _CampaignRun(msgspec.Struct):
 
 class _FailureDatabase(msgspec.Struct):
     campaign_runs: tuple[_CampaignRun, ...] = msgspec.field(default=(), name="nights")
+    loaded_sizes: dict[str, int] | None = None

@@ -21,7 +21,14 @@ from splitbrain.errors import RunDirectoryError
 
 from ..definition.paths import display_path
 from ..exit_codes import INVALID, VALID
-from .campaign_directories import campaigns, directory_name, is_campaign, newer_campaigns, start_time
+from .campaign_directories import (
+    campaigns,
+    directory_name,
+    has_missed_results,
+    is_campaign,
+    newer_campaigns,
+    start_time,
+)
 from .file_names import CAMPAIGN, FAILURE_DB, HELD, PAGE, SHRUNK_DIR, TEST
 from .run_directory import LATEST, find_run, marked_campaign, without_page
 from .saved_runs import SavedRun, decoded, list_saved_runs, load_saved_run
@@ -138,7 +145,11 @@ def _named_campaign(argument: str, runs: Path) -> Choice | None:
 def _newest_campaign(runs: Path) -> Path | None:
     stored = sorted(path.parent for path in runs.glob(f"*/{CAMPAIGN}"))
     campaign = marked_campaign(runs) or max(stored, key=start_time, default=None)
-    return None if campaign is None else [campaign, *newer_campaigns(campaign)][-1]
+    if campaign is None:
+        return None
+    # A campaign marks itself again when it ends, so it is newer than those that started and ended meanwhile.
+    newer = [each for each in newer_campaigns(campaign) if not has_missed_results(each, [campaign])]
+    return [campaign, *newer][-1]
 
 
 def _campaign_after_latest_run(runs: Path) -> Path | None:

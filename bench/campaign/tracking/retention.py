@@ -5,9 +5,11 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
 
+from msgspec.structs import replace
+
 from splitbrain.errors import SplitbrainError
 
-from ...storage.campaign_directories import campaigns, read_labels
+from ...storage.campaign_directories import campaigns, has_missed_results, read_labels, result_size
 from ...storage.file_names import CAMPAIGN, FAILURE_DB, HELD, PAGE, RERUNS, ROWS, SITES, TEST
 from ..execution.store import read_metadata
 from .campaign_run import CampaignRun
@@ -19,13 +21,17 @@ def load_failure_db(directories: Sequence[Path], note: Callable[[str], None]) ->
     """Return the failure database after these campaign runs, listed oldest first. Raises NewerFormatError.
 
     A campaign run that was killed, or made by an early release, has no database, so its results are counted again.
+    So are those of one that overlapped an earlier one, because its database lacks that one's last results.
     Unreadable files are skipped and reported to `note`.
     """
+    retained = directories[-RETAINED_CAMPAIGNS:]
+    sizes = {directory.name: result_size(directory) for directory in retained}  # Some may grow while they are read.
     database = FailureDatabase()
     to_recount = list[Path]()
-    for directory in reversed(directories[-RETAINED_CAMPAIGNS:]):
+    for index, directory in reversed([*enumerate(retained)]):
         try:
-            if stored := read_failure_db(directory):
+            stored = read_failure_db(directory)
+            if stored and not has_missed_results(directory, retained[:index]):
                 database = stored
                 break
         except NewerFormatError:
@@ -38,7 +44,7 @@ def load_failure_db(directories: Sequence[Path], note: Callable[[str], None]) ->
             database = triage_of(CampaignRun(directory, read_metadata(directory), database).read()).failure_db
         except SplitbrainError as error:
             note(f"cannot load the failure groups of campaign {directory.name}: {error}")
-    return database
+    return replace(database, loaded_sizes=sizes)
 
 
 def prune(runs: Path, failure_db: FailureDatabase) -> None:

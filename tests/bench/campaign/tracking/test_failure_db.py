@@ -5,7 +5,9 @@ import re
 import shlex
 import shutil
 import socket
+import sys
 from collections.abc import Callable
+from contextlib import redirect_stdout
 from itertools import combinations, product
 from math import comb
 from pathlib import Path
@@ -18,10 +20,11 @@ from msgspec.structs import replace
 from splitbrain import Test
 from splitbrain.bench.campaign.execution.job import Job, row_without_result
 from splitbrain.bench.campaign.execution.row import ResultRow
-from splitbrain.bench.campaign.tracking.failure_db import Example, RerunCounts, Sample, TrackedFailure
+from splitbrain.bench.campaign.tracking.failure_db import Example, RerunCounts, Sample, TrackedFailure, read_failure_db
 from splitbrain.bench.campaign.tracking.resolution import chance_of_none, is_resolved, missing_passes
 from splitbrain.bench.cli import main
 from splitbrain.bench.exit_codes import BAD_INPUT
+from splitbrain.bench.storage.lookup import resolve_campaign
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.model.origin import Origin
 
@@ -143,6 +146,41 @@ def test_passes_accumulate_across_campaigns(run_nightly: NightlyCampaigns) -> No
     assert run_nightly(failing_on_seed(0), 4) == NEW
     assert [run_nightly(".", 28), run_nightly(".", 28), run_nightly(".", 20)] == [OPEN, OPEN, GONE]
     assert run_nightly.document["not_seen"][0]["looked"] == 28 + 28 + 20 + 3 * 32
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_killed", [False, True])
+@pytest.mark.parametrize(("later_scripts", "groups"), [(".", 1), ("y", 2), ("y.", 2)])
+def test_overlapping_campaigns_keep_all_groups(
+    run_nightly: NightlyCampaigns, later_scripts: str, groups: int, is_killed: bool
+) -> None:
+    waiting = [*later_scripts]
+    stdout = sys.stdout
+
+    def fail_after_later_campaigns(test: Test) -> str:
+        while waiting:
+            with redirect_stdout(stdout):  # Undo the outer campaign's redirection for --json.
+                run_nightly(waiting.pop(0), 1, "paxos")
+        return "x"
+
+    assert run_nightly(fail_after_later_campaigns, 1) == NEW
+    assert resolve_campaign(None, Path("runs")).name == "n"
+    if is_killed:
+        Path("runs/n/causes.json").unlink()
+
+    assert run_nightly("x", 1)[1]["still there"] == 1
+    newest = resolve_campaign(None, Path("runs"))
+    assert newest.name == f"n-{len(later_scripts) + 2}"
+    assert len(read_failure_db(newest).failure_groups) == groups
+
+
+@pytest.mark.slow
+def test_campaigns_that_start_together_keep_all_groups(run_nightly: NightlyCampaigns) -> None:
+    assert run_nightly("x", 1) == NEW
+    Path("runs/n/campaign.json").rename("not yet written")
+    assert run_nightly(".", 1) == (0, {})
+    Path("not yet written").rename("runs/n/campaign.json")
+    assert run_nightly("x", 1) == STILL
 
 
 @pytest.mark.slow
