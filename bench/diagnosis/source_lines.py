@@ -109,7 +109,9 @@ class _CpuLimit:
             return
         self._next_check = monotonic() + CHECK_INTERVAL_SECONDS
         if process_tree_cpu_seconds() >= self._deadline:
-            self.problem = f"the time limit was reached; shrink the run, or set {VARIABLE} to a smaller directory"
+            self.problem = (
+                f"the time limit was reached; shrink the run, or set {VARIABLE} to a smaller directory or off"
+            )
             raise SplitbrainError(self.problem)
 
 

@@ -8,12 +8,14 @@ rows of an address-to-line table. A *sequence* is the rows of one contiguous ran
 
 import os
 from collections.abc import Callable, Iterator, Mapping
+from functools import cache, partial
 from itertools import islice
 from typing import Any, Final, NamedTuple
 
 from elftools.elf.elffile import ELFFile
 
 from ..suspension.names import GO_LIBRARY
+from .abbreviations import AbbreviationTable
 
 # The opcodes of a line program (DW_LNS_*), and the operations that follow `_EXTENDED` (DW_LNE_*).
 _EXTENDED, _COPY, _ADVANCE_PC, _ADVANCE_LINE, _SET_FILE = range(5)
@@ -35,6 +37,7 @@ def statements(path: str, includes_file: Callable[[str], bool], check_time: Call
     """Yield the statements of the wanted source files. `check_time` is called often, and may raise."""
     with open(path, "rb") as stream:
         dwarf: Any = ELFFile(stream).get_dwarf_info(follow_links=False)
+    dwarf.get_abbrev_table = cache(partial(AbbreviationTable, dwarf))
     section = dwarf.debug_line_sec.stream.getvalue()
     for unit in dwarf.iter_CUs():
         check_time()

@@ -30,6 +30,10 @@ class Project:
         self._files: dict[tuple[str, str], SourceFile | None] = {}
         self._directories: dict[str, dict[Path, str]] = {}
 
+    def may_have_built(self, program: Path) -> bool:
+        """A conda package often has large debug information, which is worth reading only if the user named a `root`."""
+        return self._root is not None or not _is_in_conda_package(program)
+
     def source(self, path: str, program: str = "") -> SourceFile | None:
         """Return the file for a path that Python reports, or that is in the debug information of a `program`."""
         if (path, program) not in self._files:
@@ -82,6 +86,15 @@ class Project:
 def is_project_path(path: str) -> bool:
     """Whether a path names source code that is neither a library's nor generated."""
     return bool(_SOURCE.search(path)) and not _LIBRARY.search(path) and not _GENERATED.search(path)
+
+
+def _is_in_conda_package(file: Path) -> bool:
+    """Search the packages' file lists, because users also install their own builds into an environment."""
+    for environment in file.parents:
+        entry = os.fsencode(f'"{file.relative_to(environment)}"')
+        if any(entry in package.read_bytes() for package in environment.glob("conda-meta/*.json")):
+            return True
+    return False
 
 
 def _go_module(directory: Path) -> str:

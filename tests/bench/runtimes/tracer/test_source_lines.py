@@ -191,6 +191,52 @@ def test_line_programs_agree_with_pyelftools(version: int) -> None:
     assert [(each.address, each.line) for each in statements("replica", lambda _: True, lambda: None)] == expected
 
 
+@pytest.mark.parametrize("version", [4, 5])
+def test_abbreviations_agree_with_pyelftools(version: int) -> None:
+    from elftools.elf.elffile import ELFFile
+
+    from splitbrain.bench.runtimes.tracer.lines.abbreviations import AbbreviationTable
+
+    require("c++")
+    Path("many.cpp").write_text("#include <map>\n#include <string>\nstd::map<std::string, int> values{{{}, 1}};")
+    subprocess.run(["c++", f"-gdwarf-{version}", "-O1", "-shared", "-fPIC", "-o", "many", "many.cpp"], check=True)
+    with open("many", "rb") as file:
+        dwarf = ELFFile(file).get_dwarf_info()
+    expected = dwarf.get_abbrev_table(0)._abbrev_map
+    table = AbbreviationTable(dwarf, 0)
+    for code in reversed(expected):
+        assert table.get_abbrev(code).decl == expected[code].decl
+    with pytest.raises(KeyError):
+        table.get_abbrev(max(expected) + 1)
+
+
+def test_a_unit_without_project_files_costs_one_abbreviation(monkeypatch: pytest.MonkeyPatch) -> None:
+    from elftools.dwarf.abbrevtable import AbbrevDecl
+
+    from splitbrain.bench.runtimes.tracer.lines.dwarf import statements
+
+    require("cc")
+    build(C, Path.cwd())
+    parsed = []
+    initialize = AbbrevDecl.__init__
+    monkeypatch.setattr(AbbrevDecl, "__init__", lambda *args, **fields: parsed.append(initialize(*args, **fields)))
+    assert not [*statements("replica", lambda _: False, lambda: None)]
+    assert len(parsed) == 1
+
+
+def test_a_program_of_a_conda_package_is_read_only_on_request() -> None:
+    from splitbrain.bench.runtimes.tracer.lines.project import Project
+    from splitbrain.bench.runtimes.tracer.lines.tables import LineTables
+
+    require("cc")
+    build(f"{C} && mkdir -p env/bin env/conda-meta && cp replica env/bin/db && cp replica env/bin/own", Path.cwd())
+    Path("env/conda-meta/db-1.0.json").write_text('{"files": ["bin/db"]}')
+    tables = LineTables(Project(None), lambda: None)
+    assert not tables.of("env/bin/db").lines
+    assert tables.of("env/bin/own").lines
+    assert LineTables(Project(Path.cwd()), lambda: None).of("env/bin/db").lines
+
+
 @pytest.mark.parametrize(
     ("command", "advice"),
     [
