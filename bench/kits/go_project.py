@@ -11,7 +11,7 @@ from splitbrain.errors import UsageError
 
 from .kit import TEMPLATES, Installation, find_files, render
 
-SHARED_HOST: Final = ("go/process.go", "go/clerk.go", "go/admin.go")
+SHARED_HOST: Final = ("go/process.go", "go/clerk.go", "go/admin.go", "go/facts.go")
 
 
 @dataclass(frozen=True)

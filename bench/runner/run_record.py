@@ -241,8 +241,9 @@ def _counted_findings(metrics: RunMetrics, checked: Verdicts) -> tuple[Finding, 
 
 
 def _is_ignored(finding: Finding, metrics: RunMetrics) -> bool:
-    """The system's invariants (monitors) count only with `--fail-on all`."""
-    return metrics.test.goal != "all" and any(monitor.name == finding.monitor for monitor in metrics.system.monitors)
+    """The system's invariants (monitors), and those over reported events, count only with `--fail-on all`."""
+    is_monitor = any(monitor.name == finding.monitor for monitor in metrics.system.monitors)
+    return metrics.test.goal != "all" and (is_monitor or bool(finding.events))
 
 
 def _has_violation(checked: Verdicts) -> bool:

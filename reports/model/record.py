@@ -13,6 +13,7 @@ from .assertions import Assertion
 from .caveat import Caveat
 from .origin import Origin
 from .run_counts import RunCounts
+from .server_record import LogLine
 from .trace_summary import TraceSummary
 
 Grade = Literal["valid", "invalid", "crashed", "unknown", "vacuous", "inert", "interrupted"]
@@ -63,6 +64,8 @@ class Finding(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The `reason` of a `Broken`, or the error of a failed test program."""
     is_ignored: bool = False
     """Whether `--goal` ignores this invariant. It is recorded only because it helps to explain another failure."""
+    events: tuple[LogLine, ...] = ()
+    """The events that servers reported, and that together violate the invariant."""
 
     @property
     def name(self) -> str:

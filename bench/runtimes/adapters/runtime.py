@@ -39,6 +39,7 @@ from ..actions import (
     Action,
     Completed,
     Crashed,
+    FaultsOver,
     Healed,
     HostLost,
     Invoke,
@@ -201,6 +202,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         self._beyond_tolerance = test.beyond_tolerance  # Whether faults may exceed what the system tolerates.
         self._is_healed = False
         """Whether fault injection has ended."""
+        self._heals_on_violation = test.heal_on_violation and test.goal == "all" and not test.requests
         self._healing = False
         """True from then until the servers are ready again."""
         self._has_crashed = False  # True after a crash that no fault explains.
@@ -307,6 +309,8 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             self._events.append(Healed())
         self._inbox.wait(until)
         events = self._events.take()
+        if self._heals_on_violation and self._assertions.protocol.findings and not self._is_healed:
+            events.append(FaultsOver())
         if not all(isinstance(event, Completed) for event in events):
             self._last_fault_time = self.now  # Any event but a completion counts, for `_role_poll_seconds`.
         return events

@@ -8,9 +8,10 @@ lines may have been lost, the run cannot pass.
 import os
 import threading
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 from functools import partial
+from itertools import chain
 from typing import Final
 
 from msgspec.structs import replace
@@ -23,6 +24,7 @@ from splitbrain.reports.model.server_record import LogLine
 from ..runtime import RuntimeRecord
 from .files import Chunk, Deliver
 from .lines import Evaluation, Event, entries_in, format_details
+from .protocol import Fact, ProtocolChecker
 from .python_catalogue import declared_in
 
 MAX_FINDINGS: Final = 20
@@ -47,6 +49,7 @@ class Collector:
     """Parses chunks of assertion files, which any thread may deliver. `now` is a monotonic clock in nanoseconds."""
 
     def __init__(self, now: Callable[[], int]) -> None:
+        self.protocol = ProtocolChecker()
         self._now = now
         self._project = os.path.join(os.getcwd(), "")
         """Files below it are shown by their relative paths."""
@@ -67,12 +70,12 @@ class Collector:
 
     @property
     def has_violation(self) -> bool:
-        """Whether an assertion has been broken by now."""
-        return bool(self._findings)
+        """Whether an assertion or a protocol invariant has been broken by now."""
+        return bool(self._findings or self.protocol.findings)
 
     def note_on(self, error: BaseException) -> None:
         """Add the first failed assertion as a note to an error that aborts the run, such as a failed start."""
-        if first := min(self._findings.values(), key=lambda each: each.time, default=None):
+        for first in self._sorted_findings()[:1]:
             error.add_note(f"before that, {first.node} violated {first.name}: {first.sentence}")
 
     def deliver_from(self, server: str) -> Deliver:
@@ -85,22 +88,29 @@ class Collector:
         def within_run(time: int) -> int:
             return min(max(0, time - origin), end)
 
+        def shifted(events: Iterable[LogLine]) -> tuple[LogLine, ...]:
+            return tuple(replace(event, time=within_run(event.time)) for event in events)
+
         for source in sorted(self._sources):  # Also list the assertions in these files that no server reached.
             for entry in declared_in(source):
                 self._record_assertion(entry)
         assertions = tuple(self._assertions[key] for key in sorted(self._assertions))
-        findings = sorted(self._findings.values(), key=lambda each: each.time)
-        events = sorted((event for own in self._events.values() for event in own), key=lambda each: each.time)
+        findings = self._sorted_findings()
+        events = sorted(chain(*self._events.values(), self.protocol.events()), key=lambda each: each.time)
         if problem := self._problem or self._unflushed():
             record = replace(record, inconclusive_reason=("unknown", problem), doubts=("lost-assertions",))
         return replace(
             record,
             assertions=assertions,
-            findings=tuple(replace(finding, time=within_run(finding.time)) for finding in findings),
-            events=tuple(replace(event, time=within_run(event.time)) for event in events),
+            findings=tuple(replace(each, time=within_run(each.time), events=shifted(each.events)) for each in findings),
+            events=shifted(events),
+            remark="; ".join(filter(None, (record.remark, self.protocol.summary))),
             facts=(*record.facts, ("assertions", run_sentence(assertions))) if assertions else record.facts,
             warnings=(*record.warnings, *self._all_warnings()),
         )
+
+    def _sorted_findings(self) -> list[Finding]:
+        return sorted((*self._findings.values(), *self.protocol.findings.values()), key=lambda each: each.time)
 
     def _unflushed(self) -> str:
         """Describe the problem if all files are empty. Every SDK first writes its version, so buffers were lost."""
@@ -153,6 +163,8 @@ class Collector:
             for entry in entries_in(line.decode(errors="replace")):
                 if isinstance(entry, Event):
                     self._record_event(server, entry, time)
+                elif isinstance(entry, Fact):
+                    self.protocol.add(server, entry, time)
                 else:
                     self._record_assertion(entry)
                     if entry.is_violated:

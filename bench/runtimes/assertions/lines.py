@@ -14,8 +14,11 @@ import msgspec
 from splitbrain.reports.formatting.text import truncate_text
 from splitbrain.reports.model.assertions import AssertionKind
 
+from .protocol import Fact
+
 ASSERTION_KEY: Final = "antithesis_assert"
 SETUP_KEY: Final = "antithesis_setup"
+FACT_KEY: Final = "splitbrain_fact"
 IGNORED_KEYS: Final = ("antithesis_sdk", "antithesis_guidance")
 """The SDK's version, and fuzzer guidance. An assertion with guidance also writes a separate assertion line."""
 
@@ -114,7 +117,7 @@ class Event(msgspec.Struct, frozen=True):
         return f"{truncate_text(self.name, MAX_NAME_LENGTH)} {format_details(self.details)}".rstrip()
 
 
-def entries_in(line: str) -> Iterator[Evaluation | Event]:
+def entries_in(line: str) -> Iterator[Evaluation | Event | Fact]:
     """Yield the entries of a line. Raise ValueError if part of it cannot be parsed.
 
     The Rust SDK writes the newline separately, so two threads can put their objects on one line.
@@ -136,6 +139,8 @@ def entries_in(line: str) -> Iterator[Evaluation | Event]:
         for name, value in entry.items():
             if name == ASSERTION_KEY:
                 yield _evaluation(value)
+            elif name == FACT_KEY:
+                yield _fact(value)
             elif name == SETUP_KEY:
                 yield Event("setup complete", value.get("details") if isinstance(value, dict) else value)
             elif name not in IGNORED_KEYS:
@@ -150,6 +155,14 @@ def format_details(details: object) -> str:
         )
     except RecursionError:
         return "details that are nested too deeply"
+
+
+def _fact(value: object) -> Fact:
+    try:
+        fact: Fact = msgspec.convert(value, Fact)
+    except msgspec.ValidationError as error:
+        raise ValueError(str(error)) from None
+    return fact
 
 
 def _evaluation(value: object) -> Evaluation:

@@ -181,6 +181,8 @@ def _before_crash(observed: ExternalTimeline, crash: Crash) -> Selected:
 
 
 def _before_assertion(observed: ExternalTimeline, broken: Finding) -> Selected:
+    for line in broken.events:
+        yield refs.report(line), KeyEventReason("violates the invariant", ESSENTIAL)
     for fault in observed.effective_faults(broken.time)[-2:]:
         yield fault.ref, KeyEventReason("last fault", IMPORTANT)
     reported = [line for line in observed.servers.events if line.server == broken.node and line.time <= broken.time]
