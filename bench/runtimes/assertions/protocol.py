@@ -5,7 +5,7 @@ No server can assert these invariants alone. For example, these lines from two s
     {"splitbrain_fact": {"type": "entry", "group": 0, "index": 7, "command": "put x 1"}}
     {"splitbrain_fact": {"type": "entry", "group": 0, "index": 7, "command": "put x 2"}}
 
-A fact stays true for the whole run, so neither restarts nor the order of arrival affect the verdict. The hosts are
+A leader or an entry is final, so neither restarts nor the order of arrival affect the verdict. The hosts are
 installed in users' projects, so this format must stay readable.
 """
 
@@ -50,7 +50,13 @@ class OutOfOrder(Struct, frozen=True, tag="out-of-order"):
     previous: int
 
 
-Fact: TypeAlias = Leader | Entry | OutOfOrder
+class UnreadLog(Struct, frozen=True, tag="unread-log"):
+    """The host cannot read the server's log. This holds until it reports an entry."""
+
+    reason: str
+
+
+Fact: TypeAlias = Leader | Entry | OutOfOrder | UnreadLog
 F = TypeVar("F", bound=Fact)
 
 
@@ -73,12 +79,16 @@ class ProtocolChecker:
         self._entries: dict[tuple[int, int], _Report[Entry]] = {}
         self._compared: set[tuple[int, int]] = set()
         """The group and index of each entry that several servers have reported."""
+        self._unread_logs: dict[str, str] = {}
 
     def add(self, server: str, fact: Fact, time: int) -> None:
         match fact:
             case Leader():
                 self._check_leader(_Report(server, time, fact))
+            case UnreadLog(reason):
+                self._unread_logs[server] = truncate_text(reason, 200)
             case Entry():
+                self._unread_logs.pop(server, None)
                 self._check_entry(_Report(server, time, fact))
             case OutOfOrder(index, previous):
                 text = f"applied index {index} after index {previous}"
@@ -92,6 +102,9 @@ class ProtocolChecker:
             parts.append(f"{len(self._compared):,} of {len(self._entries):,} log entries compared between servers")
         if self._leaders:
             parts.append(f"leaders checked in {pluralize(len(self._leaders), 'term')}")
+        for reason in sorted(set(self._unread_logs.values())):
+            servers = " ".join(sorted(server for server, own in self._unread_logs.items() if own == reason))
+            parts.append(f"log check incomplete on {servers}: {reason}")
         return ", ".join(parts)
 
     def events(self) -> Iterator[LogLine]:

@@ -113,6 +113,23 @@ class TestRuns:
     def test_correct_store_passes(self, project: Path, lab: str) -> None:
         done = run_lab(project, lab, "--servers 2 --faults faults.json")
         assert done.returncode == 0, done.stdout
+        assert bool(re.search(r"\d\d of \d+ log entries compared", done.stdout)) == (lab == "paxos")
+
+    @pytest.mark.long
+    @pytest.mark.parametrize(
+        ("bug", "exit_code", "message"),
+        [
+            ("no-op-replaces-command", 1, r"index 5 has two commands: `\w+ .+` on n2, then `no client command` on n1"),
+            ("command-is-stub", 0, "log check incomplete on n1 n2: .* showed no chosen Get"),
+            ("status-throws", 0, "log check incomplete on n1 n2: .*UnsupportedOperationException"),
+        ],
+        ids=["conflict", "stub", "exception"],
+    )
+    def test_logs_are_compared_if_they_can_be_read(self, project: Path, bug: str, exit_code: int, message: str) -> None:
+        touch(project, f"out/src/{bug}")
+        done = run_lab(project, "paxos", "--servers 2 --faults none")
+        assert done.returncode == exit_code, done.stdout
+        assert re.search(message, " ".join(done.stdout.split())), done.stdout
 
     @pytest.mark.sample
     def test_duplicate_append_is_found_and_messages_name_their_line(self, project: Path) -> None:

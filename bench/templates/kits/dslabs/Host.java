@@ -1,6 +1,7 @@
 package splitbrain;
 
 import dslabs.framework.Command;
+import dslabs.framework.Node;
 import dslabs.framework.Result;
 import dslabs.kvstore.KVStore;
 import java.io.BufferedReader;
@@ -21,7 +22,9 @@ public final class Host {
     Thread.setDefaultUncaughtExceptionHandler((thread, error) -> crash(error));
     Cluster cluster = new Cluster(args[2]);
     Name self = Name.of(args[1]);
-    NodeRunner runner = new NodeRunner(Labs.createNode(args[0], self, cluster), cluster);
+    Node node = Labs.createNode(args[0], self, cluster);
+    boolean hasLog = args[0].equals("paxos") && cluster.contains(self);
+    NodeRunner runner = new NodeRunner(node, cluster, hasLog ? new LogReporter(node) : () -> {});
     runner.start();
     if (self.equals(ShardMover.ADDRESS)) {
       new ShardMover(runner, cluster).run();

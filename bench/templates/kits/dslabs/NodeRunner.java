@@ -21,11 +21,13 @@ final class NodeRunner {
   private final Node node;
   private final EventLoop loop;
   private final Network network;
+  private final Runnable afterHandler;
   private final Random random = new Random();
   private CompletableFuture<Result> pendingResult;
 
-  NodeRunner(Node node, Cluster cluster) throws IOException {
+  NodeRunner(Node node, Cluster cluster, Runnable afterHandler) throws IOException {
     this.node = node;
+    this.afterHandler = afterHandler;
     loop = new EventLoop();
     network = new Network(loop, node.address(), cluster, this::deliver);
   }
@@ -67,6 +69,7 @@ final class NodeRunner {
 
   private void deliver(Envelope envelope) {
     node.handleMessage(envelope.message, envelope.from, envelope.to);
+    afterHandler.run();
     pollResult();
   }
 
@@ -79,6 +82,7 @@ final class NodeRunner {
         delay,
         () -> {
           node.onTimer(copy, owner);
+          afterHandler.run();
           pollResult();
         });
   }

@@ -97,6 +97,11 @@ def test_a_pass_counts_only_entries_from_several_servers_as_compared() -> None:
     assert [event.text for event in record.events] == ["leads term 1"]
 
 
+def test_a_pass_names_the_logs_that_stayed_unread() -> None:
+    unread = [(server, {"type": "unread-log", "reason": "a stub"}) for server in SERVERS]
+    assert check(*unread, ("n2", entry(1, "a"))).remark.endswith("log check incomplete on n1 n3: a stub")
+
+
 @pytest.mark.parametrize("fact", [{"type": "vote"}, {"type": "entry", "index": 1}, leader("1")])
 def test_an_unreadable_fact_prevents_a_pass(fact: dict) -> None:
     assert check(("n1", fact)).inconclusive_reason[0] == "unknown"

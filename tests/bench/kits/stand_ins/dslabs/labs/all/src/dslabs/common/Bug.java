@@ -5,6 +5,9 @@ public class Bug {
   public static final boolean NO_DEDUPLICATION = isPlanted("no-deduplication");
   public static final boolean EMPTY_SHARD = isPlanted("empty-shard");
   public static final boolean REJECTED_MOVE = isPlanted("rejected-move");
+  public static final boolean NO_OP_REPLACES_COMMAND = isPlanted("no-op-replaces-command");
+  public static final boolean COMMAND_IS_STUB = isPlanted("command-is-stub");
+  public static final boolean STATUS_THROWS = isPlanted("status-throws");
 
   private static boolean isPlanted(String name) {
     return ClassLoader.getSystemResource(name) != null;
