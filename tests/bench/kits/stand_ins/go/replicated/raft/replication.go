@@ -1,0 +1,123 @@
+package raft
+
+import "time"
+
+type AppendEntriesArgs struct {
+	Term, PrevIndex, PrevTerm, Commit int
+	Entries                           []Entry
+}
+
+// AppendReply is the reply to both entries and snapshots.
+type AppendReply struct {
+	Term      int
+	Success   bool
+	NextIndex int
+}
+
+func (rf *Raft) AppendEntries(args *AppendEntriesArgs, reply *AppendReply) {
+	rf.mu.Lock()
+	defer rf.mu.Unlock()
+	if !rf.acceptLeader(args.Term, reply) {
+		return
+	}
+	if !rf.hasEntry(args.PrevIndex, args.PrevTerm) {
+		reply.NextIndex = rf.commitIndex + 1
+		return
+	}
+	rf.merge(args.PrevIndex+1, args.Entries)
+	matched := args.PrevIndex + len(args.Entries)
+	if args.Commit < matched {
+		rf.commit(args.Commit)
+	} else {
+		rf.commit(matched)
+	}
+	reply.Success, reply.NextIndex = true, matched+1
+}
+
+func (rf *Raft) acceptLeader(term int, reply *AppendReply) bool {
+	rf.observeTerm(term)
+	reply.Term = rf.term
+	if term == rf.term {
+		rf.timerStarted = time.Now()
+	}
+	return term == rf.term
+}
+
+// merge truncates the log only at a conflict, because a longer request may have overtaken this one.
+func (rf *Raft) merge(first int, entries []Entry) {
+	for i, entry := range entries {
+		if !rf.hasEntry(first+i, entry.Term) {
+			rf.replaceFrom(first+i, entries[i:])
+			return
+		}
+	}
+}
+
+func (rf *Raft) replaceFrom(first int, entries []Entry) {
+	rf.log = append(rf.log[:first-rf.snapshotIndex], entries...)
+	rf.persist()
+}
+
+func (rf *Raft) sendHeartbeats(term int) {
+	rf.mu.Lock()
+	defer rf.mu.Unlock()
+	for rf.term == term {
+		rf.broadcast()
+		rf.mu.Unlock()
+		time.Sleep(heartbeatInterval)
+		rf.mu.Lock()
+	}
+}
+
+func (rf *Raft) broadcast() {
+	for peer := range rf.peers {
+		if peer != rf.me {
+			rf.replicateTo(peer)
+		}
+	}
+}
+
+func (rf *Raft) replicateTo(peer int) {
+	previous := rf.nextIndex[peer] - 1
+	if previous < rf.snapshotIndex {
+		args := InstallSnapshotArgs{rf.term, rf.snapshotIndex, rf.log[0].Term, rf.snapshot}
+		go rf.callFollower(peer, rf.term, "Raft.InstallSnapshot", &args)
+		return
+	}
+	entries := append([]Entry{}, rf.after(previous)...)
+	args := AppendEntriesArgs{rf.term, previous, rf.entry(previous).Term, rf.commitIndex, entries}
+	go rf.callFollower(peer, rf.term, "Raft.AppendEntries", &args)
+}
+
+func (rf *Raft) callFollower(peer, term int, method string, args interface{}) {
+	var reply AppendReply
+	if !rf.peers[peer].Call(method, args, &reply) {
+		return
+	}
+	rf.mu.Lock()
+	defer rf.mu.Unlock()
+	rf.observeTerm(reply.Term)
+	if rf.term != term {
+		return
+	}
+	if !reply.Success {
+		rf.nextIndex[peer] = reply.NextIndex // The next heartbeat retries.
+	} else if reply.NextIndex > rf.matchIndex[peer] {
+		rf.matchIndex[peer], rf.nextIndex[peer] = reply.NextIndex-1, reply.NextIndex
+		rf.advanceCommit()
+	}
+}
+
+func (rf *Raft) advanceCommit() {
+	for index := rf.lastIndex(); index > rf.commitIndex; index-- {
+		copies := 1
+		for _, matched := range rf.matchIndex {
+			if matched >= index {
+				copies++
+			}
+		}
+		if rf.isMajority(copies) && rf.entry(index).Term == rf.term {
+			rf.commit(index)
+		}
+	}
+}
