@@ -37,7 +37,9 @@ def defines(database: Adapter, method: str) -> bool:
 
 
 def reports_roles(database: Adapter) -> bool:
-    """Return whether the adapter, or any group's adapter, implements `role`."""
+    """Return whether the adapter, or any group's adapter, implements `role`, or the servers announce their roles."""
+    if database._announces_roles:
+        return True
     group_adapters = (group.database for group in database.groups.values())
     return any(defines(each, "role") for each in (database, *group_adapters) if isinstance(each, Adapter))
 

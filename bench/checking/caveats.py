@@ -36,6 +36,8 @@ def caveats_of(run: RunMetrics, verdicts: Sequence[Verdict]) -> tuple[Caveat, ..
             "incomplete-final-reads": unread_keys(run) or _failed_final_requests(run),
             UNREAD_SERVERS: unread_servers(run),
         }
+    if run.system.lab and (parts := " and ".join(run.system.lab.unfinished)):
+        texts["unfinished-lab"] = f"not tested: {parts}; once written, remove each from UNFINISHED in the declaration"
     if exchanges := run.finished.summary.exchanges:
         from .responses.ambiguities import discarded_acknowledgement_caveat  # Only declared stores need it.
 

@@ -126,7 +126,7 @@ def command(directory: Path, kind: str) -> int:
 def write(kind: str, directory: Path) -> list[str]:
     """Copy a template's files, and return their names. Raises UsageError if one exists or cannot be written."""
     contents = _bundled_system_files(kind) if KINDS[kind].is_bundled_system else _template_files(kind)
-    _create_files(directory, contents, advice="choose a different directory")
+    _create_files(directory, contents)
     return list(contents)
 
 
@@ -153,19 +153,31 @@ def _add_kit(kind: str, project: Path) -> None:
         if installation is None:
             raise UsageError(f"{project.absolute()} is not a {kind} project: pass the directory with {kit.expected}")
         contents = {path.as_posix(): text.encode() for path, text in installation.files.items()}
-        missing = {name: content for name, content in contents.items() if not _has_content(project / name, content)}
+        missing = {name: content for name, content in contents.items() if not os.path.lexists(project / name)}
+        changed = [
+            name for name in contents if name not in missing and not _has_content(project / name, contents[name])
+        ]
     except OSError as error:
         raise UsageError(f"{error.filename}: cannot be read: {error.strerror}") from None
-    _create_files(project, missing, advice="it differs from the kit's file, so rename or delete it")
-    _print_summary(project, list(missing), installation.commands)
+    # The host's files depend on each other, so those of two releases must not be mixed.
+    if conflicts := [str(project / name) for name in changed if Path(name) not in installation.editable]:
+        raise UsageError(
+            f"{conflicts[0]} already exists: it differs from the kit's file, so it was edited or is from another "
+            f"release. Save any edits, run `rm {' '.join(map(shell.quote, conflicts))}`, and repeat this command"
+        )
+    _create_files(project, missing)
+    kept = [f"{name}: yours differs and was kept; delete it to get the kit's" for name in changed]
+    _print_summary(project, list(missing), installation.commands, left_out=[*installation.notes, *kept])
 
 
 def _has_content(path: Path, content: bytes) -> bool:
     return path.is_file() and path.read_bytes() == content
 
 
-def _print_summary(directory: Path, written: list[str], commands: Sequence[str]) -> None:
+def _print_summary(directory: Path, written: list[str], commands: Sequence[str], left_out: Sequence[str] = ()) -> None:
     lines = [f"Written to {directory}: {_file_list(written)}" if written else "The kit's files are up to date."]
+    if left_out:
+        lines += ["", "Left out:", *(f"  {note}" for note in left_out)]
     steps = list(commands)
     if directory.resolve() != Path.cwd():
         steps[0] = f"cd {shell.quote(str(directory))} && {steps[0]}"
@@ -187,11 +199,11 @@ def _file_list(names: list[str]) -> str:
     return ", ".join(dict.fromkeys(entries))
 
 
-def _create_files(directory: Path, contents: Mapping[str, bytes], advice: str) -> None:
-    """Create all files or none. `advice` ends the error message for a file that already exists."""
+def _create_files(directory: Path, contents: Mapping[str, bytes]) -> None:
+    """Create all files or none."""
     for name in contents:
         if os.path.lexists(directory / name):
-            raise UsageError(f"{directory / name} already exists: {advice}")
+            raise UsageError(f"{directory / name} already exists: choose a different directory")
     written: list[Path] = []
     try:
         for name, content in contents.items():

@@ -9,6 +9,7 @@ from typing import Final
 
 from splitbrain.errors import UsageError
 
+from .go_source import Method, methods_in
 from .kit import TEMPLATES, Installation, find_files, render
 
 SHARED_HOST: Final = ("go/process.go", "go/clerk.go", "go/admin.go", "go/facts.go")
@@ -16,12 +17,25 @@ SHARED_HOST: Final = ("go/process.go", "go/clerk.go", "go/admin.go", "go/facts.g
 
 @dataclass(frozen=True)
 class Lab:
-    """A lab's templates. `settings` fill in the declaration, and `values` fill in `main`, whose name is the lab's."""
+    """A lab's templates. `settings` fill in the declaration, and `values` fill in `main`, whose name is the lab's.
+
+    Attributes:
+        sources: Further templates for the package of `main`.
+        unwritten: The reason to leave the lab out, such as the result of `GoProject.empty_handlers`.
+        notes: A line for each part of the lab that is not tested.
+    """
 
     main: str
     declaration: str
     settings: Mapping[str, object]
     values: Mapping[str, str] = field(default_factory=dict)
+    sources: Sequence[str] = ()
+    unwritten: str = ""
+    notes: Sequence[str] = ()
+
+    @property
+    def name(self) -> str:
+        return Path(self.main).stem
 
 
 @dataclass(frozen=True)
@@ -47,9 +61,25 @@ class GoProject:
 
     def source(self, package: str) -> str:
         """Return the text of a package's files without line comments, or "" if it is missing."""
-        files = sorted((self.project / self.root / package).glob("*.go"))
-        text = "\n".join(file.read_text("utf-8", errors="replace") for file in files)
-        return re.sub(r"(?m)^\s*//.*", "", text)
+        return re.sub(r"(?m)^\s*//.*", "", self._text(package))
+
+    def methods(self, package: str, receiver: str) -> dict[str, Method]:
+        """Return the methods of a type, by name."""
+        return {each.name: each for each in methods_in(self._text(package)) if each.receiver == receiver}
+
+    def empty_handlers(self, package: str) -> str:
+        """Return a reason for `Lab.unwritten` if all RPC handlers of the package are stubs, or else "".
+
+        One written handler suffices, because some solutions replace those of the handout with their own.
+        """
+        handlers = [method for method in methods_in(self._text(package)) if method.is_handler]
+        is_skeleton = handlers and all(handler.is_stub for handler in handlers)
+        return f"the RPC handlers in {(self.root / package).as_posix()} are still empty" if is_skeleton else ""
+
+    def empty_method(self, package: str, receiver: str, name: str) -> str:
+        """Return a reason for `Lab.unwritten` if the method is a stub, or else ""."""
+        method = self.methods(package, receiver).get(name)
+        return f"{name} in {(self.root / package).as_posix()} is not written yet" if method and method.is_stub else ""
 
     def import_prefix(self, package: str, dependency: str) -> str | None:
         """Return the text before `dependency` in the package's import of it: "6.5840/", "../" or "". Else None."""
@@ -57,27 +87,47 @@ class GoProject:
         return (imported[1] or "") if imported else None
 
     def installation(
-        self, prefix: str, labs: Sequence[Lab], host: Sequence[str], additions: Mapping[str, str] = {}, **values: str
+        self,
+        prefix: str,
+        labs: Sequence[Lab],
+        host: Sequence[str],
+        additions: Mapping[str, str] = {},
+        *,
+        reports_roles: bool = False,
+        **values: str,
     ) -> Installation:
         """Render a kit. Each lab gets its own program, so that an unfinished lab cannot break another's build.
 
         `host` lists the kit's templates for the package `host`. `additions` has those for the course's packages, by
-        their destination.
+        their destination. Raises UsageError if all labs are unwritten.
         """
+        written = [lab for lab in labs if not lab.unwritten]
+        if not written:
+            raise UsageError(f"{self.project.absolute()} has no lab to test yet: {labs[0].unwritten}")
         # A relative import starts at the importing package, and ours are one level deeper than the course's.
         values["root"] = "../../" if prefix == "../" else prefix
         sources = {f"splitbrain/host/{Path(template).name}": template for template in (*SHARED_HOST, *host)}
         files = {self.root / path: render(template, **values) for path, template in {**sources, **additions}.items()}
         build = self._build_command(prefix)
-        files[Path("splitbrain_go.py")] = _render_python("go/settings.py", {"build": build})
+        files[Path("splitbrain_go.py")] = _render_python(
+            "go/settings.py", {"reports_roles": reports_roles, "build": build}
+        )
         commands = []
-        for lab in labs:
-            name = Path(lab.main).stem
-            declaration = Path(f"splitbrain_{name}.py")
-            files[self.root / "splitbrain" / name / "main.go"] = render(lab.main, **values, **lab.values)
-            files[declaration] = _render_python(lab.declaration, lab.settings)
-            commands += [build.replace("{lab}", name), f"splitbrain run {declaration} --until-failure"]
-        return Installation(files, commands)
+        declarations = {}
+        for lab in written:
+            program = {"main.go": lab.main} | {Path(template).name: template for template in lab.sources}
+            for name, template in program.items():
+                files[self.root / "splitbrain" / lab.name / name] = render(template, **values, **lab.values)
+            declaration = Path(f"splitbrain_{lab.name}.py")
+            declarations[declaration] = _render_python(lab.declaration, lab.settings)
+            commands += [build.replace("{lab}", lab.name), f"splitbrain run {declaration} --until-failure"]
+        notes = [note for lab in written for note in lab.notes]
+        notes += [f"splitbrain_{lab.name}.py: {lab.unwritten}" for lab in labs if lab.unwritten]
+        return Installation(files | declarations, commands, notes, editable=list(declarations))
+
+    def _text(self, package: str) -> str:
+        files = sorted((self.project / self.root / package).glob("*.go"))
+        return "\n".join(file.read_text("utf-8", errors="replace") for file in files)
 
     def _build_command(self, prefix: str) -> str:
         """Return the shell command that, in the project's directory, compiles the host of `{lab}`."""

@@ -17,10 +17,17 @@ MAX_DEPTH: Final = 7
 
 @dataclass(frozen=True)
 class Installation:
-    """The new files' contents, and the next commands. All paths are relative to the project."""
+    """The new files' contents, and the next commands. All paths are relative to the project.
+
+    Attributes:
+        notes: A line for each lab, or part of one, that is left out.
+        editable: The files that users may adapt. If one exists, it is kept.
+    """
 
     files: Mapping[Path, str]
     commands: Sequence[str]
+    notes: Sequence[str] = ()
+    editable: Sequence[Path] = ()
 
 
 @dataclass(frozen=True)

@@ -136,6 +136,7 @@ def store(
     _require_usable_knobs(adapter, knobs, groups)
     if writes_to and writes_to not in (known := [*groups, *deploy(servers, None, groups).servers]):
         raise UsageError(f"store(): writes_to is {writes_to!r:.80}: choose from {', '.join(known)}")
+    adapter._announces_roles = lab is not None and lab.reports_roles
     adapter.ports = (port,) if port else ()
     adapter.localhost_ports = localhost_ports
     adapter.groups = _starting_in_turn(groups) if join or "join" in kinds else groups

@@ -120,6 +120,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             self._workspace = stack.enter_context(closing(Workspace(config.data)))
             self._backend = backend = stack.enter_context(closing(new_backend(config, self._workspace)))
             self._assertions = Collector(lambda: backend.clock.origin + backend.clock.now)
+            self._assertions.on_role = self._set_role
             backend.collect_assertions(self._assertions.deliver_from(CLIENTS))
             binaries, upgrade_binaries = backend.programs()
             sites = sites_of(config, database, backend, binaries)
@@ -443,6 +444,13 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
 
     def _watch(self, name: str) -> None:
         self._servers[name].watch(self._backend.caller(name), self._inbox.post, self._clock, self._role_poll_seconds)
+
+    def _set_role(self, name: str, role: str) -> None:
+        """Adopt the role that a server has announced, unless the line was read after its kill."""
+        server = self._servers.get(name)
+        if server is not None and server.up:
+            server.role = role
+            self._inbox.post(server)
 
     def _keep_restarting(self) -> None:
         self._restarts.advance()

@@ -24,7 +24,7 @@ from splitbrain.reports.model.server_record import LogLine
 from ..runtime import RuntimeRecord
 from .files import Chunk, Deliver
 from .lines import Evaluation, Event, entries_in, format_details
-from .protocol import Fact, ProtocolChecker
+from .protocol import Fact, ProtocolChecker, Role
 from .python_catalogue import declared_in
 
 MAX_FINDINGS: Final = 20
@@ -50,6 +50,7 @@ class Collector:
 
     def __init__(self, now: Callable[[], int]) -> None:
         self.protocol = ProtocolChecker()
+        self.on_role: Callable[[str, str], None] = lambda _server, _role: None
         self._now = now
         self._project = os.path.join(os.getcwd(), "")
         """Files below it are shown by their relative paths."""
@@ -163,6 +164,8 @@ class Collector:
             for entry in entries_in(line.decode(errors="replace")):
                 if isinstance(entry, Event):
                     self._record_event(server, entry, time)
+                elif isinstance(entry, Role):
+                    self.on_role(server, "leader" if entry.is_leader else "follower")
                 elif isinstance(entry, Fact):
                     self.protocol.add(server, entry, time)
                 else:

@@ -50,7 +50,13 @@ class OutOfOrder(Struct, frozen=True, tag="out-of-order"):
     previous: int
 
 
-Fact: TypeAlias = Leader | Entry | OutOfOrder
+class Role(Struct, frozen=True, tag="role"):
+    """The server's role has changed. This is not checked, but lets faults target the leader."""
+
+    is_leader: bool
+
+
+Fact: TypeAlias = Leader | Entry | OutOfOrder | Role
 F = TypeVar("F", bound=Fact)
 
 

@@ -22,6 +22,9 @@ var (
 // ReportLeader states that this server leads the term. No other server may do so.
 func ReportLeader(term int) { report(fact{"type": "leader", "term": term}) }
 
+// ReportRole lets faults target the leader. The role lasts until the next call, or until this process ends.
+func ReportRole(isLeader bool) { report(fact{"type": "role", "is_leader": isLeader}) }
+
 // ReportEntry states that the command is committed at the index. Equal commands must have equal text in all processes.
 func ReportEntry(index int, command string) {
 	if !utf8.ValidString(command) {

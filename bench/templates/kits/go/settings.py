@@ -1,5 +1,6 @@
 """The settings that all labs share. Each server and clerk runs in its own process."""
 
+from collections.abc import Sequence
 from pathlib import Path
 
 from splitbrain import (
@@ -43,6 +44,7 @@ def lab(
     *,
     has_append: bool = True,
     maxraftstate: int | None = None,
+    unfinished: Sequence[str] = (),
     **settings: object,
 ) -> System:
     """Declare a lab. `settings` are further arguments of `store`.
@@ -78,6 +80,8 @@ def lab(
         defaults={"clients": 3, "rate": 15, "time": 10 * SECOND},
         lab=CourseLab(
             framework=FRAMEWORK,
+            reports_roles="@@reports_roles@@",
+            unfinished=tuple(unfinished),
         ),
         **settings,
     )

@@ -58,6 +58,7 @@ type remote struct {
 
 func (r *remote) call(method string, args []byte) (reply []byte, ok bool) {
 	if strings.HasPrefix(method, "Raft.") {
+		noteRaftActivity()
 		time.Sleep(r.raftLimiter.delay(raftInterval))
 	} else {
 		time.Sleep(clerkLimiter.delay(clerkInterval))

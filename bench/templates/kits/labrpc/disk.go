@@ -36,6 +36,9 @@ func Persister() *course.Persister {
 	return persister
 }
 
+// SavePersister must precede a reported fact, which leaves the process just as a message does.
+func SavePersister() { disk.save() }
+
 type stateOnDisk struct {
 	mu        sync.Mutex
 	persister *course.Persister // nil in a clerk.

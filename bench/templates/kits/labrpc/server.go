@@ -18,11 +18,18 @@ var MaxRaftState = flag.Int("maxraftstate", -1, "the snapshot threshold in bytes
 // Serve handles calls to the result of the lab's start function: a slice of services, or a server with a field `rf`.
 func Serve(started interface{}) {
 	methods := handlers{}
+	var peer raftPeer
 	for _, service := range servicesOf(reflect.ValueOf(started)) {
 		for i := 0; i < service.NumMethod(); i++ {
 			name := reflect.Indirect(service).Type().Name() + "." + service.Type().Method(i).Name
 			methods[name] = service.Method(i)
 		}
+		if candidate, ok := service.Interface().(raftPeer); ok {
+			peer = candidate // Raft comes after its server, which may have a GetState too.
+		}
+	}
+	if peer != nil {
+		go watchLeadership(peer)
 	}
 	config := net.ListenConfig{KeepAlive: -1}
 	listener, err := config.Listen(context.Background(), "tcp", Endpoint)
@@ -67,6 +74,7 @@ func (h handlers) serve(link *connection) {
 			return
 		}
 		reply := h.call(header.ServiceMethod, args)
+		noteRaftActivity()
 		disk.save()
 		if !link.send(rpc.Response{ServiceMethod: header.ServiceMethod, Seq: header.Seq}, reply) {
 			return
