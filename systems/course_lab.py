@@ -14,9 +14,11 @@ class CourseLab:
         framework: Patterns for the source files of the course's framework and the kit, such as `"labrpc/*"`. Each
             matches the end of a path. Reports leave out this code.
         reports_roles: Whether the hosts report each change of their role, so that faults can target the leader.
+        partitions_reject: Whether every simulated partition rejects connections, even in a written schedule.
         unfinished: The parts of the lab that are not tested, such as `"snapshots"`. A pass names them in a caveat.
     """
 
     framework: tuple[str, ...] = ()
     reports_roles: bool = False
+    partitions_reject: bool = False
     unfinished: tuple[str, ...] = ()

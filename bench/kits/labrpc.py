@@ -115,7 +115,7 @@ def _library(go: GoProject, package: str) -> list[Lab]:
         "labrpc/raft_library.py",
         settings={"unfinished": list(unfinished), "threshold": WITH_SNAPSHOTS["threshold"] if has_interface else None},
         values={"raft_package": package, "has_conditional_install": str(_has_conditional_install(go, package)).lower()},
-        sources=("labrpc/library/applier.go", "labrpc/library/store.go"),
+        sources=("go/state.go", "labrpc/library/applier.go", "labrpc/library/store.go"),
         unwritten=go.empty_method(package, "Raft", "Start"),
         notes=notes,
     )

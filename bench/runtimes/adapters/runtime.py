@@ -18,6 +18,8 @@ from signal import SIGABRT, SIGBUS
 from types import TracebackType
 from urllib.parse import quote
 
+import msgspec
+
 from splitbrain.errors import BenchError, UsageError
 from splitbrain.nemesis.cluster.primitives import FaultPrimitives, Requests
 from splitbrain.nemesis.injection.crash_point_selector import CrashPointSelector
@@ -37,11 +39,13 @@ from splitbrain.systems.stores.adapter import has_process_client, may_contact_an
 from ...definition.catalogue import STALE_READS, bundled
 from ..actions import (
     Action,
+    Arm,
     Completed,
     Crashed,
     FaultsOver,
     Healed,
     HostLost,
+    Inject,
     Invoke,
     PacketArrived,
     RuntimeEvent,
@@ -149,6 +153,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         self._round_trips = RoundTrips(self._names)  # Detects quorum reads that were impossibly fast.
 
         # Set up fault injection.
+        self._partitions_reject = bool(system.lab and system.lab.partitions_reject) and backend.simulator is not None
         self._timers = timers = Timers(clock)
         self._admin = AdminCalls(backend, self._servers)
         self._shutdowns = GracefulShutdowns(
@@ -254,6 +259,8 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
     def perform(self, action: Action) -> None:
         if isinstance(action, Invoke) and self._reads_own_server and self._is_healed:
             self._return_to_own_server(action)
+        if self._partitions_reject and isinstance(action, Inject | Arm) and action.fault.family == "partition":
+            action = type(action)(msgspec.structs.replace(action.fault, reject=True))
         super().perform(action)
         if isinstance(action, Invoke):
             self._inbox.record_invocation(self._clients[action.thread], action.op)
@@ -445,12 +452,12 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
     def _watch(self, name: str) -> None:
         self._servers[name].watch(self._backend.caller(name), self._inbox.post, self._clock, self._role_poll_seconds)
 
-    def _set_role(self, name: str, role: str) -> None:
+    def _set_role(self, name_or_endpoint: str, role: str) -> None:
         """Adopt the role that a server has announced, unless the line was read after its kill."""
-        server = self._servers.get(name)
-        if server is not None and server.up:
-            server.role = role
-            self._inbox.post(server)
+        for server in self._servers.values():
+            if server.up and name_or_endpoint in (server.name, server.site.endpoint):
+                server.role = role
+                self._inbox.post(server)
 
     def _keep_restarting(self) -> None:
         self._restarts.advance()

@@ -165,7 +165,7 @@ class Collector:
                 if isinstance(entry, Event):
                     self._record_event(server, entry, time)
                 elif isinstance(entry, Role):
-                    self.on_role(server, "leader" if entry.is_leader else "follower")
+                    self.on_role(entry.endpoint or server, "leader" if entry.is_leader else "follower")
                 elif isinstance(entry, Fact):
                     self.protocol.add(server, entry, time)
                 else:

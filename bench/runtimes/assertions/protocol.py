@@ -60,6 +60,8 @@ class Role(Struct, frozen=True, tag="role"):
     """The server's role has changed. This is not checked, but lets faults target the leader."""
 
     is_leader: bool
+    endpoint: str = ""
+    """Identifies the server, if another one reports its role."""
 
 
 Fact: TypeAlias = Leader | Entry | OutOfOrder | UnreadLog | Role

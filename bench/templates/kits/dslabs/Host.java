@@ -23,8 +23,7 @@ public final class Host {
     Cluster cluster = new Cluster(args[2]);
     Name self = Name.of(args[1]);
     Node node = Labs.createNode(args[0], self, cluster);
-    boolean hasLog = args[0].equals("paxos") && cluster.contains(self);
-    NodeRunner runner = new NodeRunner(node, cluster, hasLog ? new LogReporter(node) : () -> {});
+    NodeRunner runner = new NodeRunner(node, cluster, Labs.createReporter(args[0], node));
     runner.start();
     if (self.equals(ShardMover.ADDRESS)) {
       new ShardMover(runner, cluster).run();

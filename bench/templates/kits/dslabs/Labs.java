@@ -5,6 +5,7 @@ import dslabs.framework.Node;
 import dslabs.kvstore.KVStore;
 import java.lang.reflect.Constructor;
 import java.util.Arrays;
+import java.util.function.Consumer;
 import org.apache.commons.lang3.ClassUtils;
 
 /**
@@ -26,6 +27,15 @@ final class Labs {
       default:
         throw new IllegalArgumentException("unknown lab: " + lab);
     }
+  }
+
+  /** Returns the callback for each message or timer that the node has handled. */
+  static Consumer<Object> createReporter(String lab, Node node) {
+    String type = node.getClass().getSimpleName();
+    if (lab.equals("paxos") && type.equals("PaxosServer")) {
+      return new LogReporter(node);
+    }
+    return type.equals("PBServer") ? new RoleReporter(node.address()) : event -> {};
   }
 
   /** Calls the constructor that accepts the arguments. The name omits the package "dslabs". */

@@ -2,50 +2,41 @@ package splitbrain;
 
 import dslabs.framework.Node;
 import dslabs.kvstore.KVStore;
-import java.io.FileOutputStream;
-import java.io.IOException;
-import java.io.OutputStream;
-import java.io.UncheckedIOException;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
-import java.nio.charset.StandardCharsets;
 import java.util.BitSet;
+import java.util.function.Consumer;
 
 /**
  * Reports each chosen slot of a PaxosServer once, so that Splitbrain can compare the servers' logs.
  * It uses reflection, because older handouts lack the methods that expose the log.
  */
-final class LogReporter implements Runnable {
-  /** This file is separate from the solution's output. */
-  private static final String FILE_VARIABLE = "ANTITHESIS_SDK_LOCAL_OUTPUT";
-
+final class LogReporter implements Consumer<Object> {
   private static final String OTHER_COMMAND = "no client command";
 
   private final Node server;
-  private final OutputStream file;
+  private final FactFile facts = new FactFile();
   private final BitSet reported = new BitSet();
   private Method status, command, firstNonCleared, lastNonEmpty;
   private boolean isReadable;
 
-  LogReporter(Node server) throws IOException {
+  LogReporter(Node server) {
     this.server = server;
-    file = new FileOutputStream(System.getenv(FILE_VARIABLE), true);
     try {
       status = server.getClass().getMethod("status", int.class);
       command = server.getClass().getMethod("command", int.class);
       firstNonCleared = server.getClass().getMethod("firstNonCleared");
       lastNonEmpty = server.getClass().getMethod("lastNonEmpty");
       isReadable = true;
-      // The first entry withdraws this.
-      reportUnread("status, command and lastNonEmpty showed no chosen Get, Put or Append");
+      facts.reportUnreadLog("status, command and lastNonEmpty showed no chosen Get, Put or Append");
     } catch (NoSuchMethodException error) {
-      reportUnread("there is no method ".concat(error.getMessage()));
+      facts.reportUnreadLog("there is no method ".concat(error.getMessage()));
     }
   }
 
   /** Runs after each handler, because the next one may clear a slot. */
   @Override
-  public void run() {
+  public void accept(Object event) {
     try {
       if (isReadable) {
         reportNewSlots();
@@ -53,7 +44,8 @@ final class LogReporter implements Runnable {
     } catch (InvocationTargetException | IllegalAccessException error) {
       isReadable = false;
       error.printStackTrace();
-      reportUnread("reading a slot threw " + (error.getCause() == null ? error : error.getCause()));
+      Throwable cause = error.getCause() == null ? error : error.getCause();
+      facts.reportUnreadLog("reading a slot threw " + cause);
     }
   }
 
@@ -72,7 +64,7 @@ final class LogReporter implements Runnable {
       return; // The method `command` may be a stub, whose logs would always agree.
     }
     reported.set(slot);
-    report("\"type\": \"entry\", \"group\": 0, \"index\": %s, \"command\": \"%s\"", slot, escape(text));
+    facts.reportEntry(slot, text);
   }
 
   /**
@@ -92,22 +84,5 @@ final class LogReporter implements Runnable {
       return String.join(" ", "append", append.key(), append.value());
     }
     return OTHER_COMMAND;
-  }
-
-  private void reportUnread(String reason) {
-    report("\"type\": \"unread-log\", \"reason\": \"%s\"", escape(reason));
-  }
-
-  private void report(String fields, Object... values) {
-    String line = String.format("{\"splitbrain_fact\": {%s}}\n", String.format(fields, values));
-    try {
-      file.write(line.getBytes(StandardCharsets.UTF_8));
-    } catch (IOException error) {
-      throw new UncheckedIOException(error);
-    }
-  }
-
-  private static String escape(String text) {
-    return text.replace("\\", "\\\\").replace("\"", "\\\"").replace("\n", "\\n");
   }
 }

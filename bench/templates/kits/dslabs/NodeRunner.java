@@ -21,11 +21,11 @@ final class NodeRunner {
   private final Node node;
   private final EventLoop loop;
   private final Network network;
-  private final Runnable afterHandler;
+  private final Consumer<Object> afterHandler;
   private final Random random = new Random();
   private CompletableFuture<Result> pendingResult;
 
-  NodeRunner(Node node, Cluster cluster, Runnable afterHandler) throws IOException {
+  NodeRunner(Node node, Cluster cluster, Consumer<Object> afterHandler) throws IOException {
     this.node = node;
     this.afterHandler = afterHandler;
     loop = new EventLoop();
@@ -69,7 +69,7 @@ final class NodeRunner {
 
   private void deliver(Envelope envelope) {
     node.handleMessage(envelope.message, envelope.from, envelope.to);
-    afterHandler.run();
+    afterHandler.accept(envelope.message);
     pollResult();
   }
 
@@ -82,7 +82,7 @@ final class NodeRunner {
         delay,
         () -> {
           node.onTimer(copy, owner);
-          afterHandler.run();
+          afterHandler.accept(copy);
           pollResult();
         });
   }

@@ -64,6 +64,7 @@ def lab(name: str, groups: dict[str, Group]) -> System:
         defaults={"clients": 3, "rate": 20, "time": 10 * SECOND},
         lab=CourseLab(
             framework=FRAMEWORK,
+            reports_roles=name == "primary-backup",
         ),
     )
 

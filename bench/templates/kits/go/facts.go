@@ -25,6 +25,11 @@ func ReportLeader(term int) { report(fact{"type": "leader", "term": term}) }
 // ReportRole lets faults target the leader. The role lasts until the next call, or until this process ends.
 func ReportRole(isLeader bool) { report(fact{"type": "role", "is_leader": isLeader}) }
 
+// ReportRoleOf is for a view server, which assigns the roles of other servers.
+func ReportRoleOf(endpoint string, isLeader bool) {
+	report(fact{"type": "role", "is_leader": isLeader, "endpoint": endpoint})
+}
+
 // ReportEntry states that the command is committed at the index. Equal commands must have equal text in all processes.
 func ReportEntry(index int, command string) {
 	if !utf8.ValidString(command) {

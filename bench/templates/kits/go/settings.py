@@ -45,6 +45,8 @@ def lab(
     has_append: bool = True,
     maxraftstate: int | None = None,
     unfinished: Sequence[str] = (),
+    reports_roles: bool = "@@reports_roles@@",
+    partitions_reject: bool = False,
     **settings: object,
 ) -> System:
     """Declare a lab. `settings` are further arguments of `store`.
@@ -80,7 +82,8 @@ def lab(
         defaults={"clients": 3, "rate": 15, "time": 10 * SECOND},
         lab=CourseLab(
             framework=FRAMEWORK,
-            reports_roles="@@reports_roles@@",
+            reports_roles=reports_roles,
+            partitions_reject=partitions_reject,
             unfinished=tuple(unfinished),
         ),
         **settings,

@@ -11,7 +11,7 @@ import (
 
 func main() { host.Run(host.Roles{"view": view, "server": server, "clerk": clerk}) }
 
-func view() { viewservice.StartServer(host.Endpoint) }
+func view() { @@start_view_server@@ }
 
 func server() { pbservice.StartServer(host.Groups[0][0], host.Endpoint) }
 

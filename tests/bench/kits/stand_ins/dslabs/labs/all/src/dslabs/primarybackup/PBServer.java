@@ -22,6 +22,8 @@ class PBServer extends Node {
   }
 
   public void handleMessage(Message message, Address from, Address to) {
-    send(store.execute((Request) message), from);
+    if (message instanceof Request request) {
+      send(store.execute(request), from);
+    }
   }
 }

@@ -10,6 +10,8 @@ class ViewServer extends Node {
   record Ping() implements Message {}
   record GetView() implements Message {}
   record View(Optional<Address> primary) implements Message {}
+  record Roles(Address primary) {}
+  record ViewReply(Roles view) implements Message {}
 
   private Address primary;
 
@@ -20,8 +22,9 @@ class ViewServer extends Node {
   public void handleMessage(Message message, Address from, Address to) {
     if (message instanceof GetView) {
       send(new View(Optional.ofNullable(primary)), from);
-    } else if (primary == null) {
-      primary = from;
+    } else {
+      primary = primary == null ? from : primary;
+      send(new ViewReply(new Roles(primary)), from);
     }
   }
 }
