@@ -73,7 +73,7 @@ class TracedServer(Server):
         """Is set if the log is kept."""
         self.counts_udp_ports = True  # False in replays of earlier releases.
         self._has_zeros = False
-        """Whether the last power failure left zeros at the end of a file."""
+        """Whether the last power failure left zeros at the end of a file, and the server was not ready since."""
         self._directory = directory
         self._simulation = simulation
         self._relay = relay
@@ -175,7 +175,9 @@ class TracedServer(Server):
 
     def _after_time_slice(self, time_slice: Slice, duration: int) -> None:
         """Called each time the machine has run, for `duration` nanoseconds, until all its threads wait."""
-        if time_slice.code and self._has_zeros and not self.ready:  # It exited with an error while starting.
+        if self.ready:
+            self._has_zeros = False
+        if time_slice.code and self._has_zeros and self.up:  # After a stop signal, it no longer counts as up.
             self._simulation.advice[TRAILING_ZEROS_ADVICE].add(self.name)
         if time_slice.has_written:
             self._assertions.poll(duration)
