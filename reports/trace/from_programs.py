@@ -4,14 +4,17 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
-from ..events.schema import Trace
+from splitbrain.histories.operation import Operation
+
+from ..events.schema import ESSENTIAL, KeyEventReason, Trace
 from ..model.record import Finding
 from ..model.server_record import Entry
 from ..model.trace_summary import TraceSummary, ValueFlow
 from .external.applications import check_highlights
 from .external.builder import Highlights, TraceBuilder
-from .external.key_events import failure_events
+from .external.key_events import failure_events, stuck_request
 from .external.observed import ExternalTimeline
+from .external.repeated_messages import repeated_messages
 from .external.write_messages import WriteMessages
 from .external.written_values import CutLinks, WrittenValues
 from .summarize import summarize_trace
@@ -49,6 +52,8 @@ def _highlights(
     source = observed.failure and observed.failure.source
     if isinstance(source, Finding) and (source.is_check or is_application):
         return check_highlights(observed, source) or Highlights(list(failure_events(observed))), ()
+    if stuck := stuck_request(observed):
+        return _liveness_highlights(observed, stuck), ()
     culprit = observed.run.culprit
     if culprit is None or not observed.traffic.transfers:
         return Highlights(list(failure_events(observed))), ()
@@ -65,3 +70,12 @@ def _highlights(
         notes=messages.notes,
     )
     return highlights, tuple(trail for trail, _ in values.followed)
+
+
+def _liveness_highlights(observed: ExternalTimeline, stuck: Operation) -> Highlights:
+    counts = repeated_messages(observed, stuck)
+    reason = KeyEventReason("most frequent message on its link during the wait", ESSENTIAL)
+    return Highlights(
+        [*failure_events(observed), *((ref, reason) for ref in counts)],
+        notes={ref: f"×{count:,}" for ref, count in counts.items() if count > 1},
+    )

@@ -47,7 +47,7 @@ def failure_events(observed: ExternalTimeline, involved: Collection[InjectedFaul
     elif isinstance(failure.source, Finding):
         yield from _before_assertion(observed, failure.source)
     elif failure.kind == "liveness":
-        yield from _unserved_requests(observed, failure.time)
+        yield from _unserved_requests(observed)
     elif failure.evidence is not None and failure.operations:
         yield from _counterexample(observed, failure.evidence, involved)
 
@@ -71,6 +71,23 @@ def key_events(observed: ExternalTimeline, selected: Iterable[tuple[Ref, KeyEven
     add(_recoveries(observed, faults, until))
     add(_invocations(observed, reasons))
     return {ref: reason for ref, reason in reasons.items() if ref.time <= until}
+
+
+def stuck_request(observed: ExternalTimeline) -> Operation | None:
+    """For a liveness failure, return the first failed request at the server at which clients waited longest."""
+    if observed.failure is None or observed.failure.kind != "liveness":
+        return None
+    since = observed.failure.time
+    failed = [op for op in observed.operations.values() if op.invoked >= since and op.outcome != "ok"]
+    if not failed:
+        return None
+    failed = [op for op in failed if observed.server_of(op)] or failed  # Prefer those whose server is known.
+
+    waited: Counter[str] = Counter()
+    for operation in failed:
+        waited[observed.server_of(operation)] += refs.outcome(operation).time - operation.invoked
+    [(server, _)] = waited.most_common(1)
+    return next(op for op in failed if observed.server_of(op) == server)
 
 
 def _counterexample(observed: ExternalTimeline, evidence: Evidence, involved: Collection[InjectedFault]) -> Selected:
@@ -135,19 +152,12 @@ def _pending_during_stalls(observed: ExternalTimeline, culprit: Operation) -> Se
                 yield from ((refs.invocation(operation), reason), (refs.outcome(operation), reason))
 
 
-def _unserved_requests(observed: ExternalTimeline, since: int) -> Selected:
-    """Select the first failed request, last faults and elections for the server at which clients waited longest."""
-    failed = [op for op in observed.operations.values() if op.invoked >= since and op.outcome != "ok"]
-    if not failed:
+def _unserved_requests(observed: ExternalTimeline) -> Selected:
+    """Select the stuck request, and the last faults and elections of its server."""
+    first_unserved = stuck_request(observed)
+    if first_unserved is None:
         return
-    failed = [op for op in failed if observed.server_of(op)] or failed  # Prefer those whose server is known.
-
-    waited: Counter[str] = Counter()
-    for operation in failed:
-        waited[observed.server_of(operation)] += refs.outcome(operation).time - operation.invoked
-    [(server, _)] = waited.most_common(1)
-
-    first_unserved = next(op for op in failed if observed.server_of(op) == server)
+    server = observed.server_of(first_unserved)
     reason = KeyEventReason("first request that was not served", ESSENTIAL)
     yield refs.invocation(first_unserved), reason
     yield refs.outcome(first_unserved), reason
@@ -175,7 +185,10 @@ def _before_crash(observed: ExternalTimeline, crash: Crash) -> Selected:
     if kills:
         yield from _calls_around(observed, kills[-1], server)
     output = [line for line in observed.logs if line.server == server and line.time <= crash.time]
-    for line in output[-3:]:
+    # A lab's crash quotes only its error, and not the kit's frames that follow it.
+    is_tail_quoted = any(line.text.strip() in crash.log for line in output[-3:])
+    errors = [] if is_tail_quoted else [line for line in output if line.text.strip() in crash.log]
+    for line in errors[-1:] or output[-3:]:
         yield refs.log(line), KeyEventReason("last output", CONTEXT)
     yield from _last_requests(observed, server, crash.time, since=(faults[-1].stop or 0) if faults else 0)
 

@@ -82,9 +82,11 @@ class Network:
 
     def pattern(self, transfer: Transfer) -> str:
         """Return a readable message without its numbers, which may be request ids. A leading status is kept."""
-        is_readable = transfer in self.messages.decoded or is_text(transfer.data)
         content = self.content(transfer)
-        return re.sub(r"(?<=\D)\d+", "", content) if is_readable else content
+        return re.sub(r"(?<=\D)\d+", "", content) if self.is_readable(transfer) else content
+
+    def is_readable(self, transfer: Transfer) -> bool:
+        return transfer in self.messages.decoded or transfer in self._decoded or is_text(transfer.data)
 
     def interruptions(self) -> list[Disconnect]:
         """Return the first end of each connection, unless it was closed after the response to its last request."""
