@@ -54,7 +54,7 @@ def build_fault_phase(
     outline = plan.outline
     pace = int(workload.pace(test) * outline.stretch)  # the mean time between requests, longer for a slow system
     real_time = not kind_of(system, test).is_deterministic
-    outages = OutageController(test, plan.faults, outline, real_time=real_time)
+    outages = OutageController(test, plan.faults, outline, real_time=real_time, is_lab=system.lab is not None)
     suspender = _thread_suspender(test, system, plan)
     kind = plan_kind(plan)
     guard = _key_guard(test, system, workload, calls) if kind.guards_keys else None

@@ -18,6 +18,7 @@ from splitbrain.reports.formatting.normalize import normalize_message
 from splitbrain.support.units import MILLISECOND, SECOND
 
 from ..definition.generators import DONE, Context, Request, Step, Update, Wait, soonest
+from .controllers.plan_clock import NEVER
 from .requests.keyed_probes import KeyedProbes
 from .requests.probe_attempts import ProbeAttempts
 
@@ -33,6 +34,8 @@ class Probes:
         slow: The operations that get the whole bound for one attempt.
         key_reads: Reads that must succeed before a probe may change their keys.
         keyed: Builds retries on the same key. Without it, each retry is a new request from the probe's factory.
+        stops_when_stuck: Whether to skip the remaining probes once one was missed, and no thread has succeeded for a
+            whole bound. This sets `is_stuck`. Until a probe is missed, it changes nothing.
     """
 
     MIN_PAUSE_NS = 50 * MILLISECOND
@@ -48,7 +51,11 @@ class Probes:
         slow: Collection[str] = (),
         key_reads: Sequence[Request] = (),
         keyed: KeyedProbes | None = None,
+        stops_when_stuck: bool = False,
     ) -> None:
+        self.is_stuck = False
+        self._stops_when_stuck = stops_when_stuck
+        self._last_success_at = 0
         self._attempts = ProbeAttempts(key_reads, keyed)
         self._backs_off = backs_off
         self._slow = slow
@@ -112,7 +119,8 @@ class Probes:
                 continue
             if self._remaining[thread] and context.now >= self._probe_deadline(thread, context.now):
                 self._give_up(thread)
-            if not self._remaining[thread]:
+            self.is_stuck |= context.now >= self._stuck_at
+            if self.is_stuck or not self._remaining[thread]:
                 continue
             if context.now >= self._retry_at.get(thread, 0):
                 self._first_tried_at.setdefault(thread, context.now)
@@ -128,6 +136,8 @@ class Probes:
         thread = update.thread
         self._current_key[thread] = update.op.key
         self._attempts.update(update)
+        if update.completion.outcome == "ok":
+            self._last_success_at = update.completion.time
         if self._attempts.has_postponed(thread):  # The inserted read does not count against the probe's bound.
             self._first_tried_at[thread] += update.completion.time - update.op.time
         elif update.completion.outcome == "ok":
@@ -152,8 +162,15 @@ class Probes:
     def deadline(self, thread: int, now: int) -> int:
         """Return the deadline of an attempt that the thread starts now."""
         if self._timeout is None or self._current_f.get(thread) in self._slow:
-            return self._probe_deadline(thread, now)
-        return _attempt_deadline(self._first_tried_at.get(thread, now), now, self._bound, self._timeout)
+            deadline = self._probe_deadline(thread, now)
+        else:
+            deadline = _attempt_deadline(self._first_tried_at.get(thread, now), now, self._bound, self._timeout)
+        return min(deadline, self._stuck_at)
+
+    @property
+    def _stuck_at(self) -> int:
+        """When the probes end, unless a request succeeds first."""
+        return self._last_success_at + self._bound if self._stops_when_stuck and self._missed else NEVER
 
     def _probe_deadline(self, thread: int, now: int) -> int:
         """Return the deadline of the thread's current probe. A probe that starts now has the whole bound."""

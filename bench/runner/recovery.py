@@ -9,6 +9,7 @@ For example, a replicated register promises to recover within 10 s. `Recovery.ph
     writes   Each key that has not accepted a write since the last fault must accept one within 10 s.
 
 `Recovery.liveness` then gives the verdict. A client whose assigned server is gone is *stranded*, and need not succeed.
+If external servers serve no client for a whole bound, the verdict is known, and the runner skips the rest (`is_stuck`).
 
 In a shrunk test, `test.requests` replaces all these requests. The flags in `test.rules` are false only in replays of
 earlier releases.
@@ -91,6 +92,10 @@ class Recovery:
         self._attempt_timeout = attempt_timeout(test, self.bound) if has_sessions else None
         # `sockets` and `traced` mean simulated asyncio services and simulated external programs.
         self._backs_off = test.rules.probes_back_off and (system.fault_model.sockets or system.fault_model.traced)
+        self._stops_when_stuck = (
+            test.rules.ends_stuck_recovery and system.fault_model.foreign and self.promised is not None
+        )
+        self._is_lab = system.lab is not None
         self._slow = _only_final(calls) if test.requests else set()
         self._key_reads = key_reads if test.rules.reads_every_key and not test.requests else ()
         self._keyed: KeyedProbes | None = None
@@ -173,6 +178,12 @@ class Recovery:
         """Prepare the `writes` phase, and return whether it has any requests."""
         return self._final_writes is not None and self._final_writes.plan()
 
+    @property
+    def is_stuck(self) -> bool:
+        """Whether liveness has failed, and no client was served for a whole bound."""
+        of_failed_absences = (absence.probes for absence in self._absences if self._has_failed(absence))
+        return any(isinstance(probes, Probes) and probes.is_stuck for probes in (*self._probes, *of_failed_absences))
+
     def liveness(self, *, has_lost_servers: bool, is_over: bool) -> Liveness:
         """The verdict so far. `is_over` says whether the run came to the end of all probes."""
         if has_lost_servers:
@@ -239,7 +250,8 @@ class Recovery:
         if not self.succeeded_functions and not is_shrunk:
             yield "no operation ever succeeded"
         elif unserved:
-            yield f"no {' or '.join(unserved)} ever succeeded (if that is unsupported, choose another --workload)"
+            advice = "" if self._is_lab else " (if that is unsupported, choose another --workload)"
+            yield f"no {' or '.join(unserved)} ever succeeded{advice}"
         elif self._keyed is not None and probes.has_passed_any and None not in probes.missed_keys:
             yield f"affected {format_keys(list(probes.missed_keys))}"
         if error := probes.most_common_error:
@@ -267,6 +279,7 @@ class Recovery:
             slow=self._slow,
             key_reads=self._key_reads,
             keyed=self._keyed,
+            stops_when_stuck=self._stops_when_stuck,
         )
 
     def _probes_for_keys(self, writes: Mapping[Value, Callable[[], Request]], first_thread: int) -> AnyClientProbes:

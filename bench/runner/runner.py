@@ -22,7 +22,7 @@ from splitbrain.histories.event import Invocation
 from splitbrain.histories.journal import Journal
 from splitbrain.nemesis.family import type_of
 from splitbrain.nemesis.plan import Plan
-from splitbrain.reports.model.record import Finding
+from splitbrain.reports.model.record import Finding, Liveness
 from splitbrain.systems.stores.exchange import Exchange, with_trusted_status
 from splitbrain.systems.system import System
 
@@ -69,7 +69,7 @@ class Runner:
     """Writes every event to `journal`, and each invocation before it is performed. Times are in nanoseconds.
 
     Raises ContractError for a malformed response, or if the workload's code raises. Raises UsageError if operations
-    fail in the warm-up (warm_up.py).
+    fail in the warm-up (warm_up.py), except in a course lab.
     """
 
     def __init__(self, test: Test, system: System, workload: Workload, plan: Plan, journal: Journal) -> None:
@@ -198,16 +198,16 @@ class Runner:
     @property
     def summary(self) -> RunnerSummary:
         controller = self._faults.controller
+        recovery = self._recovery.liveness(
+            has_lost_servers=bool(self._incidents.lost_hosts), is_over=self.phase in (PhaseName.FINAL, PhaseName.DONE)
+        )
         return RunnerSummary(
             operations=self._pool.invoked_count,
             healed_at=self._healed_at,
             ended_at=self._now,
             units=tuple(self._faults.units.values()),
             findings=tuple(self._incidents.findings),
-            liveness=self._recovery.liveness(
-                has_lost_servers=bool(self._incidents.lost_hosts),
-                is_over=self.phase in (PhaseName.FINAL, PhaseName.DONE),
-            ),
+            liveness=self._warm_up_violation or recovery,
             lost=tuple(self._incidents.lost_hosts),
             crashes=tuple(self._incidents.crashes),
             waited=self._faults.clock.waited,
@@ -303,6 +303,10 @@ class Runner:
                 finding = Finding(monitor=monitor, sentence=sentence, node=node, time=now, reason=reason)
                 self._incidents.findings.append(finding)
 
+    @property
+    def _warm_up_violation(self) -> Liveness | None:
+        return None if self._warm_up is None or self._incidents.lost_hosts else self._warm_up.violation
+
     def _advance_clock(self, now: int) -> None:
         self._faults.clock.advance(now)
         self._now = now
@@ -348,6 +352,8 @@ class Runner:
 
     def _begin_next_phase(self) -> None:
         """Skip the phases that no longer apply, and inject the next phase's fault if it has one."""
+        if self._warm_up_violation or (self._recovery.is_stuck and not self._incidents.lost_hosts):
+            self._phases.clear()
         if self._incidents.lost_hosts or self._recovery.first_failure() is not None:
             # Liveness has failed or cannot be checked, so test it no further.
             self._phases[:] = [phase for phase in self._phases if phase.name not in (PhaseName.AWAY, PhaseName.WRITES)]
@@ -371,7 +377,7 @@ class Runner:
             self._outbox += (Undo(ended.away.unit), Heal())
         self._begin_next_phase()
 
-        if ended.name == PhaseName.WARM_UP and self._warm_up is not None:
+        if ended.name == PhaseName.WARM_UP and self._warm_up is not None and not self._warm_up_violation:
             was_disturbed = self._incidents.crashes or self._incidents.lost_hosts or self._faults.units
             # A failed warm-up is a setup error only if no crash or fault can explain it.
             if self._warm_up.problem and not was_disturbed:

@@ -69,7 +69,7 @@ class StoreWarmUp(ProbeWarmUp):
 
     def _after_first_writes(self) -> Script:
         yield from super()._after_first_writes()
-        read = next((request for probe in self._probes if (request := probe()).f in READS), None)
+        read = self._new_read()
         results = (event for event in self._events if isinstance(event, Completion) and event.outcome == "ok")
         works = not self.problem and not any(map(_problem_with, results))
         if read is None:
@@ -79,6 +79,9 @@ class StoreWarmUp(ProbeWarmUp):
         if not self.problem and self._test.rules.confirms_responses:  # false in replays of earlier releases
             yield from self._confirm_missing_key(read)
             yield from self._read_back(read)
+
+    def _new_read(self) -> Request | None:
+        return next((request for probe in self._probes if (request := probe()).f in READS), None)
 
     def _confirm_missing_key(self, read: Request) -> Script:
         assert self._successful_write is not None

@@ -2,12 +2,13 @@
 
 Servers may be ready long before the cluster accepts writes, so faults wait for the warm-up. An operation that fails
 without faults also indicates an adapter error, which must not be reported as a bug in the system. Warm-up operations
-are part of the history, like all others. warm_up_choice.py chooses one of three request generators:
+are part of the history, like all others. warm_up_choice.py chooses one of four request generators:
 
 - `FirstSuccessWarmUp`, for a user's workload, waits for any success.
 - `ProbeWarmUp`, for a bundled workload, tries each *probe*: a factory for requests of one operation type (`f`). For a
   register, every client writes, and then one client reads that key and runs a compare-and-set on it.
 - `StoreWarmUp` (store_warm_up.py) extends that for a system made with `store()`.
+- `LabWarmUp` (lab_warm_up.py), for a course kit, reports a failure as a bug in the system.
 """
 
 from collections.abc import Callable, Sequence
@@ -19,6 +20,7 @@ from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.input_validation import find_malformed_response
 from splitbrain.histories.event import Completion, Event
 from splitbrain.histories.history import History
+from splitbrain.reports.model.record import Liveness
 from splitbrain.support.units import MILLISECOND, SECOND
 from splitbrain.systems.database import READS
 
@@ -45,6 +47,8 @@ class WarmUp:
     problem = ""
     failed_update: Completion | None = None
     """The last attempt of the write or other update that caused the `problem`, if one did."""
+    violation: Liveness | None = None
+    """Set if the `problem` is the system's failure, and not an error in the setup."""
     is_extra = True
     """Whether its operations come on top of the workload's, and so do not count as tested."""
 

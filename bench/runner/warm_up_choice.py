@@ -12,6 +12,7 @@ from splitbrain.systems.system import System
 from ..definition.catalogue import TESTS, is_users
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload
+from .lab_warm_up import LabWarmUp
 from .store_warm_up import StoreWarmUp
 from .warm_up import FirstSuccessWarmUp, ProbeWarmUp, WarmUp
 
@@ -48,5 +49,6 @@ def warm_up(
     per_kind = declared_limit or PER_KIND_TIMEOUT_NS
     if isinstance(system.database, StoreAdapter):
         client = system.database.client
-        return StoreWarmUp(test, workload, calls.probes, promised, time_limit, per_kind, exchanges, client)
+        warm_up_class = StoreWarmUp if system.lab is None else LabWarmUp
+        return warm_up_class(test, workload, calls.probes, promised, time_limit, per_kind, exchanges, client)
     return ProbeWarmUp(test, workload, calls.probes, promised, time_limit, per_kind)

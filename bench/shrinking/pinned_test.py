@@ -42,6 +42,8 @@ def pinned_tests(result: RunResult) -> Iterator[Test]:
     final_writes = result.history.operations[len(operations) :]
     started_at = record.started_at
     healed_at = record.ended_at if record.healed_at is None else record.healed_at
+    if record.healed_at is None and record.liveness.since is not None:
+        healed_at = record.liveness.since  # A lab failed its warm-up, whose unserved requests act as the probes.
 
     # The other operations have three parts: the fault phase, the recovery probes and the final requests.
     before_heal = [op for op in operations if op.invoked < healed_at]
@@ -205,6 +207,8 @@ def _final_count(result: RunResult, end: int) -> int:
     test, first_final = result.test, result.timing.first_final
     _, workload = resolve(test)
     calls = workload.calls(test, stream(test.seed, "workload", "calls"))
+    if first_final is None and result.record.liveness.since is not None:  # The run ended before its final requests.
+        return 0
     if first_final is None:
         return len(calls.final) if isinstance(calls.final, tuple) else 0
     # Other generators, such as the drain of a queue, depend on the responses. Their requests keep their times.

@@ -105,10 +105,13 @@ class CompatFlags(Struct, frozen=True):
     """Whether liveness probes write a separate key if the adapter compares its replicas."""
     has_dense_search: bool = True
     """Whether a search has dense walks, varies the system's knobs, and gives some random runs five servers."""
+    ends_stuck_recovery: bool = True
+    """Whether a run of external servers ends once a whole liveness bound has passed without any success."""
 
 
 _PLANNER_8: Final = CompatFlags(
     has_dense_search=False,
+    ends_stuck_recovery=False,
     probes_spare_compared_keys=False,
     requires_every_server=False,
     avoids_dequeue_timeouts=False,

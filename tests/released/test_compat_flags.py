@@ -31,6 +31,7 @@ RUNS = {
     "confirms_responses": "http",
     "counts_udp_ports": "udp",
     "deposes_by_writes": "depose",
+    "ends_stuck_recovery": "stuck",
     "freezes_python_314_startup": "machine-7",
     "guards_keys": "partitions",
     "has_assertion_files": "machine-2",

@@ -105,7 +105,10 @@ class OutageController:
         warnings: Messages about failovers that did not happen.
     """
 
-    def __init__(self, test: Test, plan: Sequence[Fault], outline: Outline, *, real_time: bool) -> None:
+    def __init__(
+        self, test: Test, plan: Sequence[Fault], outline: Outline, *, real_time: bool, is_lab: bool = False
+    ) -> None:
+        self._is_lab = is_lab
         self.current: Outage | None = None
         self.total_duration = 0
         self.finished_count = 0
@@ -311,9 +314,9 @@ class OutageController:
                 "seen; omit --time to let the run wait for the failover"
             )
         elif outage.by_roles:
+            advice = "" if self._is_lab else "; if the system needs longer, set `failover` to its failover time"
             self.warnings.append(
-                f"no new leader appeared within {waited / SECOND:.3g} s after fault {unit} hit the leader; if the "
-                "system needs longer, set `failover` to its failover time"
+                f"no new leader appeared within {waited / SECOND:.3g} s after fault {unit} hit the leader{advice}"
             )
 
 

@@ -50,6 +50,7 @@ RUNS = {
     "slow-restart": test(
         "servers:plain", 3, options={"behavior": "slow-restart"}, faults="faults/kill.json", **ONE_SECOND
     ),
+    "stuck": test("impatient:system", 8, options={"behavior": "slow-restart"}, faults="faults/kill.json", **ONE_SECOND),
     "crash": test("servers:plain", 4, options={"behavior": "crashes"}, stop_on_violation=True, operations=12),
     "udp": test("servers:plain", 6, options={"behavior": "udp"}),
     "queue": test("servers:plain", 8, workload="queue"),
