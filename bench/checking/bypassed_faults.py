@@ -142,4 +142,5 @@ def _directory_name(run: RunMetrics) -> str:
     """Return the term by which the user knows the simulated disk."""
     if _is_application(run):
         return "a volume that only this server uses, or in the server's directory"
-    return "{directory}" if is_declared_store(run.system.database) else "the server's working directory"
+    has_fields = is_declared_store(run.system.database) and not run.system.lab
+    return "{directory}" if has_fields else "the server's working directory"

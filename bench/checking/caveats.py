@@ -139,6 +139,7 @@ def _failed_final_requests(run: RunMetrics) -> str:
 def _lacks_roles(run: RunMetrics) -> bool:
     """Whether the user's own adapter starts several servers, and does not say which of them leads."""
     test, system = run.test, run.system
-    if system.database is None or system.cluster is not None or bundled(test.system) or test.schedule:
+    is_users_adapter = system.cluster is None and system.lab is None and not bundled(test.system)
+    if system.database is None or not is_users_adapter or test.schedule:
         return False
     return test.servers > 1 and system.fault_model.failover != 0 and not reports_roles(system.database)

@@ -144,7 +144,7 @@ def no_write_before_recovery(run: RunMetrics) -> str:
     before_heal = [op for op in run.operations if op.invoked < run.faults_end]
     count_text = pluralize(len(before_heal), "operation")
     advice = "give the run more --time"
-    if before_heal and all(op.outcome == "fail" for op in before_heal):
+    if before_heal and all(op.outcome == "fail" for op in before_heal) and not run.system.lab:
         advice = f"all were refused; if the system starts slowly, let its adapter wait with `ready`, or {advice}"
     since = ", not counting the warm-up" if run.finished.summary.warmed_at else ""
     return f"no write was acknowledged before the faults ended ({count_text} until then{since}): {advice}"
@@ -176,7 +176,7 @@ def stopped_serving(run: RunMetrics) -> str:
         return ""
     unserved_count = sum(1 for _ in takewhile(lambda op: op.outcome != "ok", reversed(run.operations)))
     advice = "see the server logs"
-    if run.effective_faults:
+    if run.effective_faults and not run.system.lab:
         advice += "; if they need more time to recover, set `liveness`, or raise --timeout"
     return (
         f"the system stopped serving, and none of the last {pluralize(unserved_count, 'operation')} succeeded: {advice}"

@@ -19,10 +19,8 @@ def unread_keys(run: RunMetrics) -> str:
     final_reads = [op for op in run.final_operations if not is_write(op)]
     if keys := _keys_with_failed_reads(run, final_reads):
         subject = "" if keys == [None] else f" of {format_keys(keys)}"
-        return (
-            f"no final read{subject} succeeded, so a lost write would go unnoticed: see the server logs, "
-            "or raise `liveness` if recovery takes longer"
-        )
+        advice = "" if run.system.lab else ", or raise `liveness` if recovery takes longer"
+        return f"no final read{subject} succeeded, so a lost write would go unnoticed: see the server logs{advice}"
     if keys := _omitted_keys(run, final_reads):
         return (
             f"the final reads omit {format_keys(keys)}, so a lost write would go unnoticed: "

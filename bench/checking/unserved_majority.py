@@ -26,14 +26,15 @@ class UnservedMajority(Struct, frozen=True):
     servers: tuple[str, ...]
     length: int
     operations: int
+    is_lab: bool
 
     @property
     def sentence(self) -> str:
+        advice = "" if self.is_lab else "; if an election may take that long, set `failover`"
         return (
             f"{listed(self.servers)} could reach each other, but served no client for {duration(self.length)} of "
             f"a partition ({pluralize(self.operations, 'operation')} tried): see their logs, "
-            "and check that clients try "
-            "another server; if an election may take that long, set `failover`"
+            f"and check that clients try another server{advice}"
         )
 
 
@@ -58,7 +59,7 @@ def unserved_majority(run: RunMetrics) -> UnservedMajority | None:
         majority = _connected_majority(units[cut.unit], servers.names)
         is_long = stop - start > (run.system.fault_model.failover or DEFAULT_FAILOVER_NS)
         if majority and is_long and tried >= len(servers.names):
-            outages.append(UnservedMajority(majority, stop - start, tried))
+            outages.append(UnservedMajority(majority, stop - start, tried, is_lab=run.system.lab is not None))
     return max(outages, key=lambda outage: outage.length, default=None)
 
 

@@ -31,7 +31,7 @@ def stale_read_hint(test: Test, violation: Violation | None, effects: Sequence[E
         # Drop the fault schedule and the early stop that a search may have set for this particular run.
         tolerant = replace(test, workload=STALE_READS, plan=None, options=options, heal_on_violation=False)
         system, _ = resolve(tolerant)
-        if len({*contacts_of(test, system)}) < 2:
+        if system.lab or len({*contacts_of(test, system)}) < 2:
             return []
         if "splitbrain run" in (words := command(tolerant)):  # not a line of Python
             return [Line(f"If stale reads are by design, look for lost writes: {words} --until-failure", "command")]

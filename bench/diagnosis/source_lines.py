@@ -68,7 +68,7 @@ def _record(
         problem = f"{VARIABLE}={setting} is not a directory; set it to the source directory or to off"
         return Execution(problem=problem), False
     limit = _CpuLimit(MAX_CPU_SECONDS + free_seconds)
-    tables = LineTables(Project(Path(setting).resolve() if setting else None), limit.check)
+    tables = LineTables(Project(Path(setting).resolve() if setting else None, prepared.system.lab), limit.check)
     if not _may_have_source(original.server_files(), tables):
         return Execution(problem=_missing_source(tables)), False
     if original.forced:  # A program was preempted at a moment that the seed did not choose.
@@ -129,5 +129,7 @@ def _may_have_source(files: Sequence[str], tables: LineTables) -> bool:
 def _missing_source(tables: LineTables) -> str:
     """Libraries rarely belong to the project, so a missing `-g` is reported only for programs."""
     problems = (table.problem for path, table in tables.by_path.items() if ".so" not in Path(path).suffixes)
+    if any(table.lines for table in tables.by_path.values()):
+        return next(filter(None, problems), "the servers ran none of this project's code around the key events")
     unsupported = "executed lines are recorded only for Go, C, C++, Rust or Python code of this project"
     return next(filter(None, problems), unsupported)

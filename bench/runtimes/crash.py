@@ -28,6 +28,8 @@ from splitbrain.reports.formatting.text import encodable
 from splitbrain.reports.model.origin import CRASH, Origin, exit_name
 from splitbrain.support.tracebacks import file_of, first_cause, line_of, own_frames
 from splitbrain.support.units import SECOND
+from splitbrain.systems.course_lab import CourseLab
+from splitbrain.systems.lab_code import solution_stack
 
 from .actions import Crashed
 from .logged_tracebacks import traceback_ending_at, without_group_margin
@@ -140,11 +142,14 @@ def error_and_tail_of(log: Path, since: int = 0) -> str:
     return quoted_log(error_and_tail_lines(log, since))
 
 
-def error_and_tail_lines(log: Path, since: int = 0) -> tuple[str, ...]:
+def error_and_tail_lines(log: Path, since: int = 0, lab: CourseLab | None = None) -> tuple[str, ...]:
     """Return the last lines of a log, preceded by its last error if a long stack trace has pushed that out.
 
-    Both are shown, because a server also logs errors that it survives.
+    Both are shown, because a server also logs errors that it survives. For a `lab`, return the solution's part of a
+    stack trace instead, because its last lines are all in the kit.
     """
+    if lab is not None and (stack := solution_stack(_read_end(log, since) or "", lab)):
+        return stack
     error = error_in(log, since)
     tail = tail_lines(log, since)
     without_location = error.partition(" (")[0]  # Strips a suffix such as " (store.go:42)".

@@ -22,7 +22,7 @@ from ..system import NamedWorkload, System, Tolerance
 from .adapter import CommandLine, StoreAdapter, StoreAdapterWithRoles, Text
 from .command import split_command
 from .fields import CLUSTER_FIELDS, SERVER_FIELDS, FieldSettings, fields_in, require_known_fields
-from .process import TIMEOUT_NS, Process
+from .process import TIMEOUT_NS, LabProcess, Process
 from .protocol import Arguments, Kind, StoreProtocol
 
 HEAD_START: Final = "5s"
@@ -115,6 +115,8 @@ def store(
             raise UsageError(f"store(): {argument} is {value!r:.80}: pass a dictionary")
     if not isinstance(lab, CourseLab | None):
         raise UsageError(f"store(): lab is {lab!r:.80}: pass a CourseLab, or leave it out")
+    if lab is not None and isinstance(client, Process):
+        client = LabProcess(**vars(client), lab=lab)
     kinds = _request_kinds(client)
     adapter_class = StoreAdapterWithRoles if "status" in kinds else StoreAdapter
     adapter = adapter_class(

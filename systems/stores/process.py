@@ -7,8 +7,10 @@ from typing import ClassVar, Final
 from splitbrain.errors import UsageError
 from splitbrain.support.units import SECOND
 
+from ..course_lab import CourseLab
+from .exchange import Meaning
 from .protocol import StoreProtocol
-from .responses import Pattern
+from .responses import Pattern, Response
 
 TIMEOUT_NS: Final = 10 * SECOND
 """The default timeout of an operation. A timeout kills the program, so a short one would hide bugs in its retries."""
@@ -33,3 +35,19 @@ class Process(StoreProtocol):
         for name, value in {"command": self.command, "marker": self.marker}.items():
             if not isinstance(value, str) or not value.strip():
                 raise UsageError(f"Process(): {name} is {value!r:.80}: pass a non-empty string")
+
+
+@dataclass(frozen=True, kw_only=True)
+class LabProcess(Process):
+    """A course kit's client. It prints exactly what the solution returned, so no response is ambiguous."""
+
+    lab: CourseLab
+
+    UNSUPPORTED_EXIT_CODE: ClassVar[int] = 64
+    """The kit cannot run this solution. That is a usage error, and no failure of the solution."""
+
+    def value_in(self, response: Response) -> str:
+        return response.text
+
+    def _meaning_of_read(self, response: Response) -> Meaning:
+        return "value" if response.text else "missing"

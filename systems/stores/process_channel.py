@@ -11,10 +11,11 @@ from typing import Final
 from splitbrain.errors import ContractError, UsageError
 
 from ..database import ClientExited, Unknown
+from ..lab_code import solution_stack
 from .channels import CHUNK_BYTES, RESPONSE_TIMEOUT_FRACTION, ProtocolChannel
 from .command import split_command
 from .fields import Fields
-from .process import Process
+from .process import LabProcess, Process
 from .responses import Response, quoted, text_of
 
 MAX_STDERR_BYTES: Final = 1 << 14
@@ -35,7 +36,7 @@ class ProcessChannel(ProtocolChannel):
 
     def _exchange(self, request: str) -> Response:
         if self._program is None:
-            self._program = _Program(self._command(), self._protocol.marker)
+            self._program = _Program(self._command(), self._protocol)
         try:
             return Response(self._program.ask(request, self._site.timeout * RESPONSE_TIMEOUT_FRACTION))
         except BaseException:
@@ -49,7 +50,7 @@ class ProcessChannel(ProtocolChannel):
 
 
 class _Program:
-    def __init__(self, command: Sequence[str], marker: str) -> None:
+    def __init__(self, command: Sequence[str], protocol: Process) -> None:
         try:
             self._process = process = Popen(command, stdin=PIPE, stdout=PIPE, stderr=PIPE)
         except (FileNotFoundError, PermissionError) as error:
@@ -63,7 +64,8 @@ class _Program:
         self._pipes = selectors.PollSelector()
         self._pipes.register(process.stdout, selectors.EVENT_READ, self._take_stdout)
         self._pipes.register(process.stderr, selectors.EVENT_READ, self._take_stderr)
-        self._marker = marker
+        self._marker = protocol.marker
+        self._lab = protocol.lab if isinstance(protocol, LabProcess) else None
         self._responses: list[str] = []
         self._partial_line = b""
         self._last_line = self._errors = b""
@@ -136,13 +138,18 @@ class _Program:
                 f"{self._marker} once per request, or pass a `marker` that its other output never contains"
             )
 
-    def _failure(self, request: str, seconds_left: float) -> Unknown:
-        output = _excerpt(self._errors or self._partial_line or self._last_line)
+    def _failure(self, request: str, seconds_left: float) -> Unknown | UsageError:
+        stack = solution_stack(text_of(self._errors), self._lab)
+        output = " ".join(stack) or _excerpt(self._errors or self._partial_line or self._last_line)
         printed = f"; it printed {output!r}" if output else ""
         try:
             code = self._process.wait(seconds_left)
         except TimeoutExpired:
+            if self._lab:
+                return Unknown(f"the client did not return from {quoted(request)}")
             return Unknown(f"no {self._marker} line from the client process for {quoted(request)}: timed out{printed}")
+        if self._lab and code == LabProcess.UNSUPPORTED_EXIT_CODE:
+            return UsageError(f"the kit cannot run this solution: {output}")
         ending = f"exited with code {code}" if code >= 0 else f"was killed by signal {-code}"
         return ClientExited(f"the client process {ending} during {quoted(request)}{printed}")
 

@@ -1,6 +1,8 @@
 """Quotes a server's log in error messages."""
 
-from ..crash import error_and_tail_lines, error_and_tail_of
+from splitbrain.reports.formatting.crash_text import quoted_log
+
+from ..crash import error_and_tail_lines
 from .server import Server
 
 
@@ -9,9 +11,13 @@ def log_summary(server: Server, *, show_path: bool) -> str:
     text = "It has written nothing"
     if server.log.exists() and server.log.stat().st_size > server.log_start_offset:
         source = f" (from {server.log})" if show_path else ""
-        text = error_and_tail_of(server.log, server.log_start_offset) + source
+        text = log_tail(server) + source
     return ". ".join((*server.hints(), text))
 
 
+def log_tail(server: Server) -> str:
+    return quoted_log(last_log_lines(server))
+
+
 def last_log_lines(server: Server) -> tuple[str, ...]:
-    return error_and_tail_lines(server.log, server.log_start_offset)
+    return error_and_tail_lines(server.log, server.log_start_offset, server.lab)

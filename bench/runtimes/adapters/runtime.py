@@ -49,7 +49,7 @@ from ..actions import (
 from ..activity import Activity
 from ..assertions.collector import Collector
 from ..base import BaseRuntime
-from ..crash import CrashError, describe_exit_code, error_and_tail_of, origin_of_exit
+from ..crash import CrashError, describe_exit_code, origin_of_exit
 from ..kind import RuntimeConfig
 from ..processes.clients.client import Client
 from ..processes.facts import settings_and_limits
@@ -65,7 +65,7 @@ from .diagnostics import ServerDiagnostics
 from .fault_primitives import DatabaseSupervisor, PacketLinks
 from .final_checks import FinalChecks
 from .inbox import Inbox
-from .log_summary import last_log_lines
+from .log_summary import last_log_lines, log_tail
 from .named_faults import requested_families
 from .restarts import Restarts
 from .served_requests import ServedRequests
@@ -416,6 +416,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         log = (self._logs or self._workspace.path) / f"{quote(site.name, safe='')}.log"
         server = self._backend.server(site, log, self._assertions.deliver_from(site.name))
         server.upgrade_binaries = upgrade_binaries
+        server.lab = self._backend.config.system.lab
         return server
 
     def _new_client(self, name: str) -> Client:
@@ -475,7 +476,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             if server.unreachable and not server.lost:
                 self._report_lost_server(server, server.unreachable)
             if (code := server.crash_exit_code) is not None:
-                tail = error_and_tail_of(server.log, server.log_start_offset)
+                tail = log_tail(server)
                 diagnosis = "; ".join((tail, *self._backend.describe_unsupported_features({name: server})))
                 details = f", {describe_exit_code(code)}: {diagnosis}{self._diagnostics.job_advice(code)}"
                 origin = server.crash_origin()
@@ -498,7 +499,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         """Report a crash of a server that will restart anyway."""
         if not self._injector.is_damaged(server.name):
             origin = origin_of_exit(code, server.log, server.log_start_offset)
-            details = f", {describe_exit_code(code)}: {error_and_tail_of(server.log, server.log_start_offset)}"
+            details = f", {describe_exit_code(code)}: {log_tail(server)}"
             log = last_log_lines(server)
             self._events.append(Crashed(server.name, f"{server.name} {event}", details=details, origin=origin, log=log))
 

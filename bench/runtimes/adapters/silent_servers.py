@@ -40,6 +40,8 @@ def silence_warning(
     groups: Mapping[str, str],
     began: int,
     sockets: Mapping[str, OtherSockets],
+    *,
+    is_lab: bool,
 ) -> str:
     """Return a warning that lists the servers without peer traffic and the addresses that did not respond, or "".
 
@@ -56,6 +58,9 @@ def silence_warning(
 
     when = " after startup" if any(last_traffic[name] >= 0 for name in silent) else ""
     attempts = [_describe_attempts(server, routes) for server, routes in failed_routes.items()]
+    observation = "; ".join((f"{', '.join(silent)} exchanged nothing with another server{when}", *attempts))
+    if is_lab:  # The kit has set the addresses.
+        return observation
     tried_own_loopback = any(
         route.target == server and route.address.startswith("127.")
         for server in failed_routes
@@ -64,7 +69,7 @@ def silence_warning(
     advice = DECLARE_PORTS if tried_own_loopback else CHECK_PEERS
     if own_sockets := [path for name in silent for path in sockets[name].unix_paths]:
         advice += f"; network faults cannot reach the Unix socket {own_sockets[0]}, so if peers need it, {USE_ENDPOINT}"
-    return "; ".join((f"{', '.join(silent)} exchanged nothing with another server{when}", *attempts, advice))
+    return f"{observation}; {advice}"
 
 
 def _peer_traffic(contacts: Contacts, machines: Mapping[str, int]) -> tuple[dict[str, int], dict[str, list[Route]]]:

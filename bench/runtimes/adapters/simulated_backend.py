@@ -229,7 +229,10 @@ class SimulatedBackend(Backend):
         sockets = {name: self._simulation.tracer.other_sockets(number) for name, number in machines.items()}
         groups = self.config.deployment.groups
         self._network_bypass = bypass_warning(sockets)
-        return self._network_bypass or silence_warning(self.network.contacts, machines, groups, origin, sockets)
+        is_lab = self.config.system.lab is not None
+        return self._network_bypass or silence_warning(
+            self.network.contacts, machines, groups, origin, sockets, is_lab=is_lab
+        )
 
     def extend_record(self, record: RuntimeRecord) -> RuntimeRecord:
         """Add the trace, whose hash covers all packets and their times, and warnings about unsimulated features."""

@@ -9,6 +9,8 @@ from typing import Final
 
 from splitbrain.reports.formatting.text import encodable
 from splitbrain.reports.traffic.execution import SourceFile
+from splitbrain.systems.course_lab import CourseLab
+from splitbrain.systems.lab_code import is_framework
 
 MAX_FILE_BYTES: Final = 4 << 20
 
@@ -23,9 +25,13 @@ _GO_MODULE: Final = re.compile(r'^module\s+"?([^\s"]+)', re.MULTILINE)
 
 
 class Project:
-    """Without a `root`, every source file belongs to the project, except for libraries and generated code."""
+    """Without a `root`, every source file belongs to the project, except for libraries and generated code.
 
-    def __init__(self, root: Path | None) -> None:
+    The framework of a course `lab` counts as a library.
+    """
+
+    def __init__(self, root: Path | None, lab: CourseLab | None = None) -> None:
+        self._lab = lab
         self._root = root
         self._files: dict[tuple[str, str], SourceFile | None] = {}
         self._directories: dict[str, dict[Path, str]] = {}
@@ -39,7 +45,7 @@ class Project:
         return self._files[path, program]
 
     def _read(self, path: str, program: str) -> SourceFile | None:
-        if not is_project_path(path):
+        if not is_project_path(path) or is_framework(path, self._lab):
             return None
         is_here = os.path.isabs(path) and os.path.isfile(path)
         file = Path(path) if is_here else self._relocated(Path(path), program)

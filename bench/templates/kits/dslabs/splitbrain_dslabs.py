@@ -37,8 +37,6 @@ JAVA = (
     "-XX:-UseDynamicNumberOfCompilerThreads -Xms16m -Xmn8m "
     "-Djava.net.preferIPv4Stack=true"
 )
-# Reports leave out the code of the course and of the kit.
-FRAMEWORK = ("dslabs/framework/*", "splitbrain/*")
 
 
 def lab(name: str, groups: dict[str, Group]) -> System:
@@ -62,9 +60,7 @@ def lab(name: str, groups: dict[str, Group]) -> System:
         failover="1s",  # Faults wait at least this long for a new leader.
         liveness="15s",  # After the faults, each client must be served in this time.
         defaults={"clients": 3, "rate": 20, "time": 10 * SECOND},
-        lab=CourseLab(
-            framework=FRAMEWORK,
-        ),
+        lab=CourseLab(),
     )
 
 

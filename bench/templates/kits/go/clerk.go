@@ -3,7 +3,6 @@ package host
 import (
 	"bufio"
 	"fmt"
-	"log"
 	"os"
 	"reflect"
 	"strconv"
@@ -16,6 +15,9 @@ const (
 	counterSamples      = 6 // A random field, such as the presumed leader, does not rise this many times.
 	maxFieldDepth       = 6
 )
+
+// exitUnsupported makes Splitbrain report a usage error instead of a failure of the solution.
+const exitUnsupported = 64
 
 // whileWaiting runs during each request. A kit may replace it.
 var whileWaiting = func(done <-chan struct{}) {}
@@ -68,7 +70,8 @@ func SkipUsedIDs(makeClerk func() interface{}) {
 		}
 		// If MakeClerk waits for servers, this loop would make requests time out.
 		if isClerk() && i >= counterSamples && time.Since(start) > time.Second {
-			log.Fatal("clerk IDs from a counter are not unique across processes: use nrand() in MakeClerk")
+			fmt.Fprintln(os.Stderr, "clerk IDs from a counter are not unique across processes: use nrand() in MakeClerk")
+			os.Exit(exitUnsupported)
 		}
 		previous = next
 	}

@@ -24,16 +24,20 @@ def few(servers: int) -> int:
     return max(1, (servers - 1) // 2)
 
 
-# All servers may lose power together. Nothing in the labs expires.
-TOLERANCE = Tolerance(kill=few, pause=few, power=lambda servers: servers, expiry=False)
+# All servers may lose power together. Nothing in the labs expires, or exits by design.
+TOLERANCE = Tolerance(
+    kill=few, pause=few, power=lambda servers: servers, expiry=False, watchdog=False
+)
 # Reports leave out the code of the course and of the kit.
 FRAMEWORK = (
     "labrpc/*",
     "labgob/*",
     "tester1/*",
+    "tester1/*/*",
     "kvtest1/*",
     "raft/persister.go",
-    "splitbrain/*",
+    "splitbrain/host/*",
+    "splitbrain/*/main.go",
 )
 
 

@@ -1,0 +1,40 @@
+"""Separates the code of a lab's solution from that of its course and its kit. The dslabs host trims its own stacks."""
+
+import re
+from pathlib import PurePath
+from typing import Final
+
+from .course_lab import CourseLab
+
+MAX_FRAMES: Final = 8
+MAX_ERROR_CHARS: Final = 400
+
+_ERROR: Final = re.compile(r"^(panic|fatal error): .*", re.MULTILINE)
+_FRAME: Final = re.compile(r"([^\s/]+)\([^()]*\)\n\t(.+\.go):(\d+)")
+"""Captures the function, path and line number from the two lines of a frame."""
+_STANDARD_LIBRARY: Final = re.compile(r"(^|/src/)(encoding|internal|log|net|reflect|runtime|sync|time)/")
+
+
+def is_framework(path: str, lab: CourseLab | None) -> bool:
+    return lab is not None and any(map(PurePath(path).match, lab.framework))
+
+
+def solution_stack(output: str, lab: CourseLab | None) -> tuple[str, ...]:
+    r"""Return the panic in a Go program's output, with the solution's innermost frames, or () if there are none.
+
+    >>> output = "panic: no\n\ngoroutine 1 [running]:\nlab/raft.(*Raft).apply(0x1)\n\t/lab/raft/raft.go:42 +0x1d"
+    >>> solution_stack(output, CourseLab())
+    ('panic: no', 'at raft.(*Raft).apply (raft.go:42)')
+    """
+    errors = list(_ERROR.finditer(output))
+    if lab is None or not errors:
+        return ()
+    error = errors[-1]
+    _, _, stacks = output[error.end() :].partition("\ngoroutine ")
+    failing_stack, _, _ = stacks.partition("\ngoroutine ")
+    frames = [
+        f"at {function} ({PurePath(path).name}:{line})"
+        for function, path, line in _FRAME.findall(failing_stack)
+        if not (is_framework(path, lab) or _STANDARD_LIBRARY.search(path))
+    ]
+    return (error[0][:MAX_ERROR_CHARS], *frames[:MAX_FRAMES]) if frames else ()
