@@ -17,8 +17,9 @@ MessageFault = Literal["duplicate", "loss", "delay", "old-messages", "old-reques
 class Scene(Struct, frozen=True, kw_only=True, omit_defaults=True, repr_omit_defaults=True):
     """One quorum churn step: the sender or receiver of a packet leaves the cluster, and an absent server returns.
 
-    A step names servers only by role, so it works at any position and with any seed. The fields from `hides` on are for
-    Python nodes and asyncio services.
+    A step names servers only by role, so it works at any position and with any seed. The fields from `hides` to
+    `message_faults` are for Python nodes and asyncio services. Course labs also support the message faults `loss` and
+    `delay`, but neither `ends_at` nor `keeps_key`.
 
     Args:
         writes: The number of writes that must be acknowledged first. With 0 the step is cut short: it does not wait
@@ -49,6 +50,8 @@ class Scene(Struct, frozen=True, kw_only=True, omit_defaults=True, repr_omit_def
             writes that has been rare so far.
         message_faults: The faults that affect random messages while consecutive steps name them: `duplicate`, `loss`,
             `delay`, `old-messages` (redelivery between servers) or `old-requests` (redelivery from clients).
+        keeps_clients: For course labs: whether clients are cut off from the majority along with the server that leaves,
+            until the next step writes or ends.
     """
 
     writes: int = 0
@@ -70,6 +73,7 @@ class Scene(Struct, frozen=True, kw_only=True, omit_defaults=True, repr_omit_def
     loses_quorum: bool = False
     interrupts_writes: bool = False
     message_faults: tuple[MessageFault, ...] = ()
+    keeps_clients: bool = False
 
     def __post_init__(self) -> None:
         for name, minimum in (("writes", 0), ("packets", 1), ("stranded", 0), ("reply_class", 0)):

@@ -143,6 +143,26 @@ INTERRUPTED_LEADERS: Final = (1, 2, 2, 3)
 TRIGGERED_STRANDED: Final = (2, 16)
 """The number of stranded writes. Many of them may take more than one message to replicate."""
 
+# Churn runs of course labs (bench/search/churn/lab_planning.py, sizes.py)
+
+LAB_SCENES: Final = 28
+"""The most steps in a run. Each run draws one snapshot threshold, so several short runs find more than a long one."""
+LAB_KEYS, LAB_CLIENTS = 8, 5
+"""Each client is a process. Five allow for concurrent requests while some clients still believe in an old leader."""
+LAB_WRITES: Final = (1, 1, 1, 8)
+"""The writes of a step. After many, the absent server may need a snapshot."""
+LAB_REQUEST_PACKETS: Final = 12
+"""The approximate number of packets between two servers for one request from each client."""
+LAB_ELECTION_PACKETS: Final = (2, 3, 4, 4, 6, 8, 12)
+"""The packets after which a new leader leaves. A vote takes two, and so does each heartbeat or repair of a log."""
+LAB_INTERRUPTED_LEADERS: Final = (0, 1, 2, 2, 3)
+LAB_STRANDED: Final = (0, 1)
+"""The number of leaders that leave before clients are served again, and the new writes as each leaves."""
+LAB_FOLLOWER_LEAVES, LAB_KEEPS_CLIENTS, LAB_MESSAGE_FAULT_SHARE = 0.2, 0.7, 0.4
+"""The probabilities of these `Scene` fields in a round. Clients that reach each new leader keep all logs alike."""
+LAB_RESTARTED: Final[dict[Restarted, int]] = {"nobody": 5, "survivor": 1, "absent": 1, "all": 3}
+"""Weights for which server restarts. If all do, the old leader competes for a term that already has a winner."""
+
 # Churn runs of nodes and services (bench/search/churn/node_planning.py, sizes.py)
 
 RANDOM_RUNS_FIRST: Final = 20
@@ -275,6 +295,16 @@ MESSAGE_FAULTS: Final[dict[MessageFault, MessageFaultSettings]] = {
     "old-requests": MessageFaultSettings("old-messages", "requests", 1.0, 0.05),
 }
 """The faults behind `Scene.message_faults`. They are mild enough for a bare majority to make progress."""
+
+# Executing a churn run of a course lab (bench/runner/controllers/lab_churn.py)
+
+LAB_MESSAGE_FAULTS: Final[dict[MessageFault, MessageFaultSettings]] = {
+    "loss": MessageFaultSettings("packets.reset", "replies", 0.8, 0),
+    "delay": MessageFaultSettings("links.hold", "servers", 0.3, 0),
+}
+"""Clients retry requests that were applied, and calls overtake those on held connections."""
+LAB_READ_EVERY: Final = 3
+"""One in this many concurrent requests is a read."""
 
 # Executing a crash-point run (injection/crash_point_selector.py, bench/runner/controllers/crash_points.py)
 

@@ -13,6 +13,10 @@ class CourseLab:
     Args:
         framework: Patterns for the source files of the course's framework and the kit, such as `"labrpc/*"`. Each
             matches the end of a path. Reports leave out this code.
+        churn_share: The work that a search spends on quorum churn, relative to random faults.
+        suspension_share: The same for thread suspension. Crash points get none, because only the kit writes files.
     """
 
     framework: tuple[str, ...] = ()
+    churn_share: float = 6
+    suspension_share: float = 0.5

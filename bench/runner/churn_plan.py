@@ -6,13 +6,15 @@ from itertools import cycle, islice
 from splitbrain.errors import UsageError
 from splitbrain.nemesis.fault import Effect
 from splitbrain.nemesis.plan import Plan
-from splitbrain.nemesis.scene import node_only_fields
+from splitbrain.nemesis.scene import Scene, node_only_fields
+from splitbrain.nemesis.search_tuning import LAB_MESSAGE_FAULTS
 from splitbrain.reports.formatting.text import pluralize
 from splitbrain.systems.system import System
 
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload
 from .controllers.churn import ChurnController
+from .controllers.lab_churn import LabChurnController
 from .controllers.node_churn import NodeChurnController
 from .fault_phase import contacts_of
 from .plan_kind import PlanKind, Steering
@@ -30,11 +32,8 @@ class ChurnPlan(PlanKind):
         scenes = prepared.plan.walk
         if not prepared.kind.is_deterministic:
             raise UsageError("quorum churn requires simulated mode: use --mode simulated")
-        if prepared.system.fault_model.traced:
-            # `traced` means simulated external programs, as opposed to Python nodes.
-            unsupported = [name for scene in scenes for name in node_only_fields(scene)]
-            if unsupported:
-                raise UsageError(f"Scene: external programs do not support `{unsupported[0]}`: remove it")
+        for scene in scenes:
+            _require_support(scene, prepared.system)
         group = scenes[0].group  # The first step names the server group for the whole run; "" means all servers.
         members = sum(group in ("", server_group) for server_group in prepared.deployment.groups.values())
         if not members:
@@ -47,7 +46,7 @@ class ChurnPlan(PlanKind):
     def steering(self, test: Test, system: System, workload: Workload, calls: Calls, plan: Plan) -> Steering:
         groups = deploy(system, test).groups
         if system.fault_model.traced:
-            controller_class = ChurnController
+            controller_class = LabChurnController if system.lab else ChurnController
             contacts = contacts_of(test, system)  # the server of each client thread
         else:  # Any server may respond, even if there are more servers than clients.
             controller_class = NodeChurnController
@@ -63,3 +62,17 @@ class ChurnPlan(PlanKind):
 
     def relative_length(self, plan: Plan, original: Plan, effects: Sequence[Effect]) -> float:
         return len(plan.walk) / max(1, len(original.walk))
+
+
+def _require_support(scene: Scene, system: System) -> None:
+    """Raise UsageError if the system's controller would ignore a field of the step."""
+    if system.lab:
+        unsupported = [name for name in node_only_fields(scene) if name != "message_faults"]
+        unsupported += [name for name in scene.message_faults if name not in LAB_MESSAGE_FAULTS]
+        unsupported += [name for name in ("ends_at", "keeps_key") if getattr(scene, name) != getattr(Scene(), name)]
+        if unsupported:
+            raise UsageError(f"Scene: course labs do not support `{unsupported[0]}`: remove it")
+    elif scene.keeps_clients:
+        raise UsageError("Scene: only course labs support `keeps_clients`: remove it")
+    elif system.fault_model.traced and (unsupported := node_only_fields(scene)):
+        raise UsageError(f"Scene: external programs do not support `{unsupported[0]}`: remove it")

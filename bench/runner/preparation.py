@@ -126,6 +126,8 @@ def selected_families(test: Test) -> set[str]:
     selected = set(parse(test.faults, model))
     if is_swarm(test.faults):  # The test has the default `--faults`.
         selected.update(("kill", "pause", "power"))
+        if system.lab:
+            selected.update(("packets.reset", "links.hold"))
     if not model.traced:
         # Add the selected fault types that test stronger guarantees, such as `old-messages`.
         selected.update(demanded(test.faults, model))

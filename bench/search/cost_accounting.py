@@ -5,7 +5,7 @@ so far, their work per share is 1,000 and 800, so churn runs next.
 """
 
 from collections import Counter
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping
 
 from splitbrain.nemesis import search_tuning
 from splitbrain.nemesis.family import KILLS
@@ -33,14 +33,15 @@ class WorkLedger:
     """
 
     def __init__(
-        self, kinds: Sequence[RunKind], tried: Collection[str], stalls: CoverageTable, *, is_application: bool
+        self, shares: Mapping[RunKind, float], tried: Collection[str], stalls: CoverageTable, *, is_application: bool
     ) -> None:
         self.stalls = stalls  # the suspension points tried so far
         self.runs: Counter[RunKind] = Counter()
         self.avoided: set[str] = set()
         """The strategies and sizes that do not suit the system."""
         self.churn_failures: set[str] = set()  # the keys of the failures that need no further localization
-        self.kinds = kinds
+        self.kinds = tuple(shares)
+        self._shares = shares
         self._tried_sites = {*tried}
         self._point_weight = search_tuning.APPLICATION_CRASH_POINT_COST if is_application else 1
         """The cost factor of crash-point and suspension runs. It makes them rare for an application, whose files mostly
@@ -80,7 +81,7 @@ class WorkLedger:
             done_and_running = self._work[kind] + (started_runs[kind] - self.runs[kind]) * self._expected_work(kind)
             weight = self._point_weight if kind in ("aimed", "stall") else 1
             handicap = (weight - 1) * self._expected_work("drawn")  # so that a rare kind does not come first
-            return handicap + weight * done_and_running / search_tuning.SHARES[kind]
+            return handicap + weight * done_and_running / self._shares[kind]
 
         kinds: list[RunKind] = [kind for kind in self.kinds if kind not in self.avoided]
         # Without churn, a store gets at least as many crash-point runs as random ones while new points remain.

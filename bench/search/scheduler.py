@@ -20,10 +20,12 @@ from collections.abc import Collection, Sequence
 from msgspec.structs import replace
 
 from splitbrain.nemesis import search_tuning
+from splitbrain.nemesis.faults.fault_type import SWARM
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.search_cost import RunKind, SearchCost
 
 from ..definition.test import Test
+from ..runner.preparation import resolve
 from . import sizes
 from .churn.planning import is_store
 from .cost_accounting import WorkLedger
@@ -35,7 +37,15 @@ from .strategies import STRATEGIES
 
 def kinds_of(test: Test) -> tuple[RunKind, ...]:
     """Return the strategies that apply to a test, in the order in which a search starts them."""
-    return tuple(kind for kind in STRATEGIES if STRATEGIES[kind].applies(test))
+    return tuple(kind for kind in STRATEGIES if STRATEGIES[kind].applies(test) and share_of(kind, test))
+
+
+def share_of(kind: RunKind, test: Test) -> float:
+    """Return a strategy's relative work. A course kit sets its own, unless the user has chosen the fault types."""
+    lab = resolve(test)[0].lab
+    if lab is None or test.faults != SWARM:
+        return search_tuning.SHARES[kind]
+    return {"drawn": 1, "walk": lab.churn_share, "stall": lab.suspension_share}.get(kind, 0)
 
 
 class Scheduler:
@@ -47,7 +57,8 @@ class Scheduler:
     def __init__(self, test: Test, kinds: Sequence[RunKind], table: CoverageTable, fixed: Collection[str] = ()) -> None:
         self._table = table
         self._fixed = {*fixed, *sizes.explicit_sizes(test)}
-        self._ledger = WorkLedger(kinds, table.tried, table.take_stall_points(), is_application=not is_store(test))
+        shares = {kind: share_of(kind, test) for kind in kinds}
+        self._ledger = WorkLedger(shares, table.tried, table.take_stall_points(), is_application=not is_store(test))
         self._has_independent_runs = "drawn" in kinds
         self._is_traced = is_traced(test)  # external programs, as opposed to Python nodes or services
         self._has_resized_runs = "drawn" in kinds and test.rules.has_dense_search and not self._is_traced

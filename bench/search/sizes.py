@@ -51,11 +51,13 @@ def for_random_run(test: Test, earlier_runs: int, fixed: Collection[str]) -> dic
 
 def for_churn(test: Test, earlier_runs: int, fixed: Collection[str]) -> dict[str, int]:
     """Choose sizes for quorum churn: many keys unless the test has only one, and more servers in some later runs."""
-    if not resolve(test)[0].fault_model.traced:
+    system, _ = resolve(test)
+    if not system.fault_model.traced:
         return _for_node_churn(test, earlier_runs, fixed)
-    sizes = (
-        {"keys": search_tuning.CHURN_KEYS} if "keys" not in fixed and 1 < test.keys < search_tuning.CHURN_KEYS else {}
-    )
+    if system.lab:
+        sizes = _at_least(test, fixed, search_tuning.LAB_KEYS, search_tuning.LAB_CLIENTS)
+    else:
+        sizes = _at_least(test, fixed, search_tuning.CHURN_KEYS)
     is_due = (
         earlier_runs >= search_tuning.SMALL_CHURN_RUNS
         and (earlier_runs - search_tuning.SMALL_CHURN_RUNS) % search_tuning.LARGE_CHURN_EVERY == 0
@@ -63,7 +65,7 @@ def for_churn(test: Test, earlier_runs: int, fixed: Collection[str]) -> dict[str
     if not is_due or "servers" in fixed or not _can_grow(test):
         return sizes
     sizes["servers"] = search_tuning.MORE_SERVERS
-    if "clients" not in fixed:
+    if "clients" not in fixed and not system.lab:
         sizes["clients"] = max(test.clients, 2 * search_tuning.MORE_SERVERS)
     if sizes.get("clients", test.clients) < search_tuning.MORE_SERVERS:  # Each server needs a client.
         del sizes["servers"]
@@ -75,14 +77,19 @@ def for_dense_walks(test: Test, earlier_runs: int, fixed: Collection[str]) -> di
 
 
 def _for_node_churn(test: Test, earlier_runs: int, fixed: Collection[str]) -> dict[str, int]:
-    sizes = {}
-    if "keys" not in fixed and 1 < test.keys < search_tuning.NODE_KEYS:
-        sizes["keys"] = search_tuning.NODE_KEYS
-    if "clients" not in fixed and test.clients < search_tuning.NODE_CLIENTS:
-        sizes["clients"] = search_tuning.NODE_CLIENTS
+    sizes = _at_least(test, fixed, search_tuning.NODE_KEYS, search_tuning.NODE_CLIENTS)
     servers = search_tuning.NODE_SERVERS[earlier_runs % len(search_tuning.NODE_SERVERS)]
     has_clients = servers <= sizes.get("clients", test.clients)
     return sizes | _resized(test, servers, fixed) if has_clients else sizes
+
+
+def _at_least(test: Test, fixed: Collection[str], keys: int, clients: int = 0) -> dict[str, int]:
+    sizes = {}
+    if "keys" not in fixed and 1 < test.keys < keys:
+        sizes["keys"] = keys
+    if "clients" not in fixed and test.clients < clients:
+        sizes["clients"] = clients
+    return sizes
 
 
 def _resized(test: Test, servers: int, fixed: Collection[str]) -> dict[str, int]:

@@ -122,7 +122,7 @@ _SIMPLIFICATIONS: Final[tuple[Callable[[Scene], Scene], ...]] = (
     lambda scene: replace(scene, writes=min(scene.writes, 1)),
     lambda scene: replace(scene, stranded=0),
     lambda scene: replace(scene, stranded=min(scene.stranded, 2)),
-    lambda scene: replace(scene, hides=False),
+    lambda scene: replace(scene, hides=False, keeps_clients=False),
 )
 
 

@@ -17,6 +17,7 @@ wait for whichever comes first. In `requests.read(server, timeout)` and the like
 
 from collections.abc import Callable, Generator, Mapping, Sequence
 from itertools import cycle, islice
+from typing import Final
 
 from splitbrain.nemesis import search_tuning
 from splitbrain.nemesis.cluster.state import PRIMARY_ROLES
@@ -34,6 +35,9 @@ from ...runtimes.actions import Undo
 from ..requests.churn import ChurnRequests, TargetedRequest
 from .interface import Until
 from .stepped import UNTIL_UNDONE, SteppedController, Steps
+
+SIDE_FAULT_NS: Final = UNTIL_UNDONE - 1
+"""Like `UNTIL_UNDONE`, for faults other than a departure. The shrinker counts scenes by that exact duration."""
 
 Attempt = Generator[Until, None, bool]
 """A coroutine that returns whether clients were served."""
@@ -179,6 +183,12 @@ class ChurnController(SteppedController):
         for server in self._contactable:
             yield from self._until_served(self._requests.read, [server])
         yield from self._send_pending_reads()
+
+    def _complete(self, request: TargetedRequest) -> Attempt:
+        """Wait for the request. Sending one at a time reuses one client, which already knows the leader."""
+        yield Until(self._now + self._max_wait, lambda: request.is_over)
+        self._requests.drop_unsent()
+        return request.has_succeeded
 
     def _await_requests(self, pending: Sequence[TargetedRequest]) -> Steps:
         """Wait for the requests. If one fails, drop the unsent requests for the same server."""

@@ -11,7 +11,6 @@ Read `yield from` as `await`. A request timeout of None means the test's timeout
 """
 
 from collections.abc import Mapping, Sequence
-from typing import Final
 
 from splitbrain.nemesis import search_tuning
 from splitbrain.nemesis.fault import Fault, Trigger
@@ -21,13 +20,10 @@ from splitbrain.systems.system import FaultModel
 
 from ...definition.test import Test
 from ...runtimes.actions import Arm, Undo
-from ..requests.churn import ChurnRequests, TargetedRequest
-from .churn import Attempt, ChurnController
+from ..requests.churn import ChurnRequests
+from .churn import SIDE_FAULT_NS, Attempt, ChurnController
 from .interface import Until
 from .stepped import UNTIL_UNDONE, Steps
-
-_SIDE_FAULT_NS: Final = UNTIL_UNDONE - 1
-"""Like `UNTIL_UNDONE`, for faults other than a departure. The shrinker counts scenes by that exact duration."""
 
 
 class NodeChurnController(ChurnController):
@@ -72,12 +68,6 @@ class NodeChurnController(ChurnController):
             if not (yield from self._complete(requests.write(self._contact, None))):
                 return False
         return True
-
-    def _complete(self, request: TargetedRequest) -> Attempt:
-        """Wait for the request. Sending one at a time reuses one client, which already knows the leader."""
-        yield Until(self._now + self._max_wait, lambda: request.is_over)
-        self._requests.drop_unsent()
-        return request.has_succeeded
 
     def _start_requests(self, scene: Scene) -> None:
         if scene.writes or not self._requests.in_flight:
@@ -161,7 +151,7 @@ class NodeChurnController(ChurnController):
             elif not is_active and name in enabled:
                 delay = int(relative_delay * self._failover)
                 self._message_faults[name] = self._inject(
-                    family=family, shape=shape, rate=rate, delay=delay, lasts=_SIDE_FAULT_NS
+                    family=family, shape=shape, rate=rate, delay=delay, lasts=SIDE_FAULT_NS
                 )
 
     def _await_ending(self, scene: Scene) -> Steps:
@@ -214,7 +204,7 @@ class NodeChurnController(ChurnController):
                 type=message_class,
                 rate=1.0,
                 delay=interval,
-                lasts=_SIDE_FAULT_NS,
+                lasts=SIDE_FAULT_NS,
             )
 
     def _arm_restart(self, servers: str, message_class: str, nth: int) -> int:
@@ -248,7 +238,7 @@ class NodeChurnController(ChurnController):
         """Cut the server off from clients too. Otherwise retries give both sides the same commands, and equal logs."""
         yield from self._sleep(search_tuning.BEFORE_HIDING_NS)
         side = ",".join(name for name, fault in self._absent.items() if fault == self._absent[server])
-        self._hidden[server] = self._inject(family="partition", shape="isolate-fully", on=side, lasts=_SIDE_FAULT_NS)
+        self._hidden[server] = self._inject(family="partition", shape="isolate-fully", on=side, lasts=SIDE_FAULT_NS)
 
     def _reveal_present(self) -> None:
         self._outbox += [Undo(self._hidden.pop(server)) for server in self._present if server in self._hidden]

@@ -10,7 +10,8 @@ leaves the cluster and an absent one returns. A step is a `Scene`, and `Plan.wal
     Scene(ends_at="response")                Cut off the leader just as it responds to a client. This is a *trigger*.
                                              The other one, "broadcast", also fires when a server is elected.
 
-This module generates the steps for external (`traced`) programs, and node_planning.py those for Python code.
+This module generates the steps for external (`traced`) programs, lab_planning.py those for course labs, and
+node_planning.py those for Python code.
 """
 
 from collections import Counter
@@ -35,6 +36,7 @@ from ...runner.preparation import resolve, selected_families
 from ...runner.prepared_run import deploy
 from ..crash_points.planning import is_traced, leaves_faults_open
 from ..sizes import explicit_sizes
+from .lab_planning import lab_scenes
 from .node_planning import node_scenes
 from .variations import with_variations
 
@@ -61,9 +63,13 @@ def supports_churn(test: Test) -> bool:
 def with_churn_plan(test: Test, scenes: int, *, has_triggers: bool = False) -> Test:
     """Give the test a churn plan of `scenes` steps within one group. Steps for Python nodes always use triggers."""
     group, size = stream(test.seed, "nemesis", "walk", "group").choice(_churn_groups(test))
-    model = resolve(test)[0].fault_model
+    system, _ = resolve(test)
+    model = system.fault_model
     random = stream(test.seed, "nemesis", "walk")
-    if model.traced and has_triggers:
+    if system.lab:
+        scenes = min(scenes, search_tuning.LAB_SCENES)
+        endless_scenes = lab_scenes(selected_families(test), size, random)
+    elif model.traced and has_triggers:
         endless_scenes = _triggered_scenes(size, random)
     elif model.traced:
         endless_scenes = _scenes(selected_families(test), size, random)

@@ -9,6 +9,7 @@ from splitbrain.nemesis import search_tuning
 from splitbrain.reports.metrics.search_cost import SearchCost
 
 from ...definition.test import Test
+from ...runner.preparation import resolve
 from .. import sizes
 from ..crash_points.planning import is_traced
 from ..search_strategy import PlannedRun, SearchState, SearchStrategy
@@ -42,6 +43,8 @@ class QuorumChurn(SearchStrategy):
 
 def _uses_triggers(test: Test, earlier_runs: int) -> bool:
     """Whether this run's steps wait for elections and commits, instead of a random number of packets."""
+    if resolve(test)[0].lab:
+        return False
     offset = earlier_runs - search_tuning.FIRST_TRIGGERED
     return (
         test.rules.has_walk_triggers and is_traced(test) and offset >= 0 and offset % search_tuning.TRIGGERED_EVERY == 0

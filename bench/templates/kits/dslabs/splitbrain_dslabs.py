@@ -63,6 +63,7 @@ def lab(name: str, groups: dict[str, Group]) -> System:
         liveness="15s",  # After the faults, each client must be served in this time.
         defaults={"clients": 3, "rate": 20, "time": 10 * SECOND},
         lab=CourseLab(
+            suspension_share=0,  # A node handles one event at a time.
             framework=FRAMEWORK,
         ),
     )
