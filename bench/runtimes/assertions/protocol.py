@@ -56,7 +56,13 @@ class UnreadLog(Struct, frozen=True, tag="unread-log"):
     reason: str
 
 
-Fact: TypeAlias = Leader | Entry | OutOfOrder | UnreadLog
+class Role(Struct, frozen=True, tag="role"):
+    """The server's role has changed. This is not checked, but lets faults target the leader."""
+
+    is_leader: bool
+
+
+Fact: TypeAlias = Leader | Entry | OutOfOrder | UnreadLog | Role
 F = TypeVar("F", bound=Fact)
 
 
