@@ -39,6 +39,7 @@ from ..actions import (
     Action,
     Completed,
     Crashed,
+    FaultsOver,
     Healed,
     HostLost,
     Invoke,
@@ -119,6 +120,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             self._workspace = stack.enter_context(closing(Workspace(config.data)))
             self._backend = backend = stack.enter_context(closing(new_backend(config, self._workspace)))
             self._assertions = Collector(lambda: backend.clock.origin + backend.clock.now)
+            self._assertions.on_role = self._set_role
             backend.collect_assertions(self._assertions.deliver_from(CLIENTS))
             binaries, upgrade_binaries = backend.programs()
             sites = sites_of(config, database, backend, binaries)
@@ -201,6 +203,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         self._beyond_tolerance = test.beyond_tolerance  # Whether faults may exceed what the system tolerates.
         self._is_healed = False
         """Whether fault injection has ended."""
+        self._heals_on_violation = test.heal_on_violation and test.goal == "all" and not test.requests
         self._healing = False
         """True from then until the servers are ready again."""
         self._has_crashed = False  # True after a crash that no fault explains.
@@ -307,6 +310,8 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             self._events.append(Healed())
         self._inbox.wait(until)
         events = self._events.take()
+        if self._heals_on_violation and self._assertions.protocol.findings and not self._is_healed:
+            events.append(FaultsOver())
         if not all(isinstance(event, Completed) for event in events):
             self._last_fault_time = self.now  # Any event but a completion counts, for `_role_poll_seconds`.
         return events
@@ -440,6 +445,13 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
 
     def _watch(self, name: str) -> None:
         self._servers[name].watch(self._backend.caller(name), self._inbox.post, self._clock, self._role_poll_seconds)
+
+    def _set_role(self, name: str, role: str) -> None:
+        """Adopt the role that a server has announced, unless the line was read after its kill."""
+        server = self._servers.get(name)
+        if server is not None and server.up:
+            server.role = role
+            self._inbox.post(server)
 
     def _keep_restarting(self) -> None:
         self._restarts.advance()
