@@ -20,7 +20,7 @@ from splitbrain.reports.formatting.text import pluralize
 from splitbrain.reports.terminal.event_table import milliseconds
 from splitbrain.reports.trace.conclusions import with_field, with_required_faults
 from splitbrain.reports.trace.fault_fields import faults_field
-from splitbrain.reports.trace.key_events import with_key_reasons, with_ranked_faults
+from splitbrain.reports.trace.key_reasons import with_key_reasons, with_ranked_faults
 
 from .counterfactuals import Counterfactuals
 

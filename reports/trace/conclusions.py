@@ -14,7 +14,7 @@ from ..terminal.event_table import milliseconds
 from .executed_twice import executed_twice
 from .fault_fields import faults_field
 from .index import Index
-from .key_events import with_key_reasons, with_ranked_faults
+from .key_reasons import with_key_reasons, with_ranked_faults
 
 MAX_ESSENTIAL_FAULTS: Final = 2
 """Up to this many required faults are ranked as essential. More would crowd out the other rows."""

@@ -39,6 +39,7 @@ from ..formatting.operation_values import written
 from ..model.record import Crash
 from .focus import Focus
 from .index import Index, has_content
+from .key_reasons import events_of_fault, with_key_reasons
 from .liveness_events import stall_events, suspected_servers
 
 RECENT_COUNT: Final = 3
@@ -50,18 +51,6 @@ MAX_FAULTS: Final = 6
 def with_key_events(index: Index, focus: Focus, shard_paths: Collection[tuple[str, ...]] = ()) -> Trace:
     """Mark the trace's failure, key events and `look_at`. `shard_paths` are the state paths of the keys' shards."""
     return _Selection(index, focus, shard_paths).trace()
-
-
-def with_ranked_faults(trace: Trace, units: Collection[int], key: KeyEventReason) -> Trace:
-    """Mark the starts and ends of the faults with these ids as key events, up to the last existing key event."""
-    last = max((event.id for event in trace.key_events), default=0)
-    events = [event for event in trace.events if event.id <= last and (event.fault in units or event.kind == "heal")]
-    return with_key_reasons(trace, {event.id: key for unit in units for event in _fault_events(events, unit)})
-
-
-def with_key_reasons(trace: Trace, keys: dict[int, KeyEventReason]) -> Trace:
-    events = (replace(event, key=keys[event.id]) if event.id in keys else event for event in trace.events)
-    return replace(trace, events=tuple(events))
 
 
 class _Selection:
@@ -484,7 +473,7 @@ class _Selection:
         top_events = [self._index.by_id[id] for id, key in self._reasons.items() if key.rank <= IMPORTANT]
         of_faults = [event for event in self._events if event.fault is not None or event.kind in ("fault", "heal")]
         starts = [event for event in of_faults if event.kind == "fault"]
-        faults = [(start, _fault_events(of_faults, start.fault)) for start in starts]
+        faults = [(start, events_of_fault(of_faults, start.fault)) for start in starts]
 
         linked = [
             events for start, events in faults if any(self._is_linked(event, start, events) for event in top_events)
@@ -527,18 +516,6 @@ class _Selection:
         violator = self._violator if self._violator and self._violator.code else None
         ids = dict.fromkeys(event.id for event in (self._handler, violator, *candidates) if event is not None)
         return tuple(ids)[:3]
-
-
-def _fault_events(events: Sequence[Event], unit: int | None) -> list[Event]:
-    """Return the start and end of a fault. If it stops nodes, return their events, such as kill and restart."""
-    own = [event for event in events if event.fault == unit and (unit is not None or event.kind == "fault")]
-    if at_nodes := [event for event in own if event.node]:
-        return at_nodes
-    if len(own) != 1:
-        return own
-    # The fault has no end event, so it lasted until all faults were healed.
-    heals = (event for event in events if event.kind == "heal" and event.fault is None and event.id > own[0].id)
-    return [*own, *islice(heals, 1)]
 
 
 def _last_of_each(events: Sequence[Event], category: Callable[[Event], Hashable]) -> list[Event]:
