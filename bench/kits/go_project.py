@@ -47,12 +47,13 @@ class GoProject:
 
     @classmethod
     def find(cls, project: Path, lab_packages: Sequence[str]) -> "GoProject | None":
-        """Choose the folder with the most lab packages. Raises UsageError if several are equally likely."""
+        """Choose the folder with the most written labs. Raises UsageError if several are equally likely."""
         packages = {file.parent for file in find_files(project, "*.go") if file.parent.name in lab_packages}
         roots = [package.parent for package in packages]
         if not roots:
             return None
-        ranks = {root: (roots.count(root), -len(root.parts)) for root in roots}
+        written = [package.parent for package in packages if cls(project, package.parent)._is_written(package.name)]
+        ranks = {root: (written.count(root), roots.count(root), -len(root.parts)) for root in roots}
         best = sorted(root for root, rank in ranks.items() if rank == max(ranks.values()))
         if len(best) > 1:
             choices = ", ".join(str(project / root) for root in best)
@@ -124,6 +125,10 @@ class GoProject:
         notes = [note for lab in written for note in lab.notes]
         notes += [f"splitbrain_{lab.name}.py: {lab.unwritten}" for lab in labs if lab.unwritten]
         return Installation(files | declarations, commands, notes, editable=list(declarations))
+
+    def _is_written(self, package: str) -> bool:
+        """COS 418 has a folder per assignment. The first Raft has only elections, and later folders are skeletons."""
+        return not (self.empty_handlers(package) or self.empty_method(package, "Raft", "Start"))
 
     def _text(self, package: str) -> str:
         files = sorted((self.project / self.root / package).glob("*.go"))

@@ -18,6 +18,8 @@ HOST: Final = (
     "labrpc/leadership.go",
     "labrpc/rate_limiter.go",
     "labrpc/server.go",
+    "labrpc/stacks.go",
+    "labrpc/watchdog.go",
 )
 END: Final = {"labrpc/splitbrain.go": "labrpc/end.go"}
 ANNOTATIONS: Final = {

@@ -66,6 +66,8 @@ class Finding(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """Whether `--goal` ignores this invariant. It is recorded only because it helps to explain another failure."""
     events: tuple[LogLine, ...] = ()
     """The events that servers reported, and that together violate the invariant."""
+    stack: tuple[str, ...] = ()
+    """The lines that show where a call is blocked."""
 
     @property
     def name(self) -> str:

@@ -121,8 +121,15 @@ def _described(failure: Failure, run: Graded) -> Violation:
             return _without_counterexample(verdict, failure.evidence, run.history)
         case Crash() as crash:
             return _of_crash(crash)
-        case Finding(node=node, sentence=sentence):
-            return Violation(kind=failure.kind, found_by=failure.finder, sentence=sentence, summary=sentence, node=node)
+        case Finding(node=node, sentence=sentence, stack=stack):
+            return Violation(
+                kind=failure.kind,
+                found_by=failure.finder,
+                sentence=sentence,
+                summary=sentence,
+                node=node,
+                evidence=stack,
+            )
     liveness = run.record.liveness
     prefix = f"the system did not {_violated_guarantee(run.record)}: "
     sentence = prefix + sanitize_text(liveness.sentence)

@@ -72,6 +72,8 @@ def fault_text(family: str, detail: str) -> str:
 def finding_event(finding: Finding) -> Event:
     text = encodable(f"{finding.title}: {finding.sentence}")
     details = {"location": finding.location} if finding.location else {}
+    if finding.stack:
+        details["traceback"] = encodable("\n".join(finding.stack))
     return Event(id=0, time=finding.time, kind="violation", node=finding.node, text=text, details=details)
 
 

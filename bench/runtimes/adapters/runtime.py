@@ -385,7 +385,20 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
     def findings(self) -> tuple[Finding, ...]:
         """Check the servers after the workload. If a check cannot finish, the run does not pass."""
         failed = self._run_checks(self._database.checks())
-        return (*failed, *self._final_checks.check_convergence(sorted(self._inbox.keys)))
+        return (*failed, *self._final_checks.check_convergence(sorted(self._inbox.keys)), *self._blocked_calls())
+
+    def _blocked_calls(self) -> tuple[Finding, ...]:
+        """Check for handlers that never return. A fault or a missing server would be a reason to block."""
+
+        def wait(seconds: float) -> None:
+            self._clock.sleep(seconds)
+            for server in self._servers.values():
+                server.read_assertions()
+
+        are_running = all(server.up and not server.blocked for server in self._servers.values())
+        if self._has_crashed or not (self._is_healed and are_running):
+            return ()
+        return self._assertions.blocked_calls.check(wait, self._clock.origin)
 
     def _run_checks(self, checks: Sequence[Check]) -> tuple[Finding, ...]:
         """Run the adapter's checks against a running server. Raises CrashError if a server crashes meanwhile."""

@@ -22,6 +22,7 @@ from splitbrain.reports.model.record import Finding
 from splitbrain.reports.model.server_record import LogLine
 
 from ..runtime import RuntimeRecord
+from .blocked_calls import Blocked, BlockedCalls, Unblocked
 from .files import Chunk, Deliver
 from .lines import Evaluation, Event, entries_in, format_details
 from .protocol import Fact, ProtocolChecker, Role
@@ -50,6 +51,7 @@ class Collector:
 
     def __init__(self, now: Callable[[], int]) -> None:
         self.protocol = ProtocolChecker()
+        self.blocked_calls = BlockedCalls()
         self.on_role: Callable[[str, str], None] = lambda _server, _role: None
         self._now = now
         self._project = os.path.join(os.getcwd(), "")
@@ -166,6 +168,8 @@ class Collector:
                     self._record_event(server, entry, time)
                 elif isinstance(entry, Role):
                     self.on_role(server, "leader" if entry.is_leader else "follower")
+                elif isinstance(entry, Blocked | Unblocked):
+                    self.blocked_calls.add(server, entry, time)
                 elif isinstance(entry, Fact):
                     self.protocol.add(server, entry, time)
                 else:

@@ -20,6 +20,8 @@ from splitbrain.reports.formatting.text import pluralize, truncate_text
 from splitbrain.reports.model.record import Finding
 from splitbrain.reports.model.server_record import LogLine
 
+from .blocked_calls import Blocked, Unblocked
+
 ONE_LEADER: Final = "one-leader-per-term"
 LOG_AGREEMENT: Final = "log-agreement"
 APPLY_ORDER: Final = "apply-order"
@@ -62,7 +64,7 @@ class Role(Struct, frozen=True, tag="role"):
     is_leader: bool
 
 
-Fact: TypeAlias = Leader | Entry | OutOfOrder | UnreadLog | Role
+Fact: TypeAlias = Leader | Entry | OutOfOrder | UnreadLog | Role | Blocked | Unblocked
 F = TypeVar("F", bound=Fact)
 
 

@@ -1,6 +1,8 @@
 package host
 
 import (
+	"bytes"
+	"encoding/gob"
 	"net"
 	"net/rpc"
 	"strings"
@@ -16,6 +18,9 @@ const (
 	callTimeout  = 1500 * time.Millisecond
 	failurePause = 50 * time.Millisecond // labrpc also takes time to report an unreachable server.
 	maxIdle      = 8
+	maxSilence   = 500 * time.Millisecond // A peer that takes longer to reply counts as unreachable.
+
+	callsPerProcess = 1000000 // A call's Seq starts with the caller's Number.
 
 	raftInterval  = 5 * time.Millisecond  // Between calls to one Raft peer.
 	clerkInterval = 20 * time.Millisecond // Between all other calls of this process.
@@ -23,6 +28,7 @@ const (
 
 var (
 	ends         sync.Map // By endpoint.
+	silentSince  sync.Map // By endpoint: the time of the first call since its last reply.
 	callCount    uint64
 	clerkLimiter rateLimiter
 )
@@ -65,20 +71,63 @@ func (r *remote) call(method string, args []byte) (reply []byte, ok bool) {
 	}
 	disk.save()
 	start := time.Now()
-	if link := r.connect(); link != nil {
-		link.SetDeadline(time.Now().Add(callTimeout))
-		if link.send(rpc.Request{ServiceMethod: method, Seq: atomic.AddUint64(&callCount, 1)}, args) {
-			reply, ok = link.receive(&rpc.Response{})
-		}
-		if !ok || !r.putIdle(link) {
-			link.Close()
-		}
-	}
+	silentSince.LoadOrStore(r.endpoint, start)
+	number := atomic.AddUint64(&callCount, 1)
+	reply, ok = r.exchange(method, number, args, callTimeout)
 	if !ok {
 		r.closeIdle() // If the server has restarted, each of them would fail another call.
 		time.Sleep(failurePause - time.Since(start))
 	}
 	return reply, ok
+}
+
+func (r *remote) exchange(method string, number uint64, args []byte, timeout time.Duration) (reply []byte, ok bool) {
+	link := r.connect()
+	if link == nil {
+		return nil, false
+	}
+	link.SetDeadline(time.Now().Add(timeout))
+	if link.send(rpc.Request{ServiceMethod: method, Seq: uint64(Number)*callsPerProcess + number%callsPerProcess}, args) {
+		if isClerk() && method != keepWaitingMethod {
+			r.awaitHandler(link, number)
+		}
+		reply, ok = link.receive(&rpc.Response{})
+	}
+	if ok {
+		silentSince.Delete(r.endpoint)
+	}
+	if !ok || !r.putIdle(link) {
+		link.Close()
+	}
+	return reply, ok
+}
+
+// awaitHandler restarts the timeout for as long as the server's watchdog asks for that.
+func (r *remote) awaitHandler(link *connection, number uint64) {
+	start := time.Now()
+	for link.isSilentUntil(start.Add(checkInterval)) && r.shouldKeepWaiting(number) {
+		start = time.Now()
+	}
+	link.SetReadDeadline(start.Add(callTimeout))
+}
+
+func (r *remote) shouldKeepWaiting(number uint64) (keepWaiting bool) {
+	if atomic.LoadUint64(&callCount) != number {
+		return false // The clerk has a timeout of its own, and no longer depends on this call.
+	}
+	reply, ok := r.exchange(keepWaitingMethod, number, nil, callTimeout-checkInterval)
+	return ok && gob.NewDecoder(bytes.NewReader(reply)).Decode(&keepWaiting) == nil && keepWaiting
+}
+
+// reachesMajority returns false if too many servers of this group have stopped replying.
+func reachesMajority() bool {
+	reachable := 0
+	for _, endpoint := range Groups[Group] {
+		if since, isSilent := silentSince.Load(endpoint); !isSilent || time.Since(since.(time.Time)) < maxSilence {
+			reachable++
+		}
+	}
+	return reachable > len(Groups[Group])/2
 }
 
 // connect returns nil if the server is unreachable.

@@ -17,10 +17,7 @@ type raftState struct {
 	isLeader bool
 }
 
-var (
-	raftActivity = make(chan struct{}, 1)
-	latestState  atomic.Value // The raftState at the last check.
-)
+var raftActivity = make(chan struct{}, 1)
 
 // noteRaftActivity asks for a check of the role. A new leader calls its peers at once, so even a short leadership is
 // noticed without polling. Another goroutine calls GetState, because the caller may hold the library's lock.
@@ -35,11 +32,13 @@ func noteRaftActivity() {
 func watchLeadership(peer raftPeer) {
 	var known raftState
 	ReportRole(false)
+	go watchdog.checkOwnCalls()
 	for range raftActivity {
 		state := stateOf(peer)
 		if state == known {
 			continue
 		}
+		watchdog.forgetAll()
 		if state.isLeader {
 			if known.isLeader {
 				time.Sleep(stepDownTime)
@@ -48,18 +47,19 @@ func watchLeadership(peer raftPeer) {
 				noteRaftActivity()
 				continue
 			}
-			SavePersister()
-			ReportLeader(state.term)
+			if atomic.LoadUint64(&callCount) > 0 { // Otherwise, this Raft has not taken part in any election.
+				SavePersister()
+				ReportLeader(state.term)
+			}
 		}
 		if state.isLeader != known.isLeader {
 			ReportRole(state.isLeader)
 		}
 		known = state
-		latestState.Store(state)
 	}
 }
 
 func stateOf(peer raftPeer) (state raftState) {
-	state.term, state.isLeader = peer.GetState()
+	watchdog.run(hostItself, "Raft.GetState", func() { state.term, state.isLeader = peer.GetState() })
 	return state
 }

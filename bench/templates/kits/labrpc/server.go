@@ -28,6 +28,7 @@ func Serve(started interface{}) {
 			peer = candidate // Raft comes after its server, which may have a GetState too.
 		}
 	}
+	watchdog.forgetAll()
 	if peer != nil {
 		go watchLeadership(peer)
 	}
@@ -73,12 +74,25 @@ func (h handlers) serve(link *connection) {
 		if !ok {
 			return
 		}
-		reply := h.call(header.ServiceMethod, args)
-		noteRaftActivity()
+		reply := h.dispatch(header, args)
 		disk.save()
 		if !link.send(rpc.Response{ServiceMethod: header.ServiceMethod, Seq: header.Seq}, reply) {
 			return
 		}
+	}
+}
+
+func (h handlers) dispatch(header rpc.Request, args []byte) (reply []byte) {
+	defer noteRaftActivity()
+	method, caller := header.ServiceMethod, int(header.Seq/callsPerProcess)
+	switch {
+	case method == keepWaitingMethod:
+		return encode(method, reflect.ValueOf(watchdog.check(caller)))
+	case caller >= maxServers: // A clerk.
+		watchdog.run(caller, method, func() { reply = h.call(method, args) })
+		return reply
+	default:
+		return h.call(method, args)
 	}
 }
 
@@ -94,6 +108,10 @@ func (h handlers) call(name string, encodedArgs []byte) []byte {
 		log.Printf("cannot decode the arguments of %s: %v", name, err)
 	}
 	method.Call([]reflect.Value{args.Elem(), reply})
+	return encode(name, reply)
+}
+
+func encode(name string, reply reflect.Value) []byte {
 	var encodedReply bytes.Buffer
 	if err := gob.NewEncoder(&encodedReply).EncodeValue(reply); err != nil {
 		log.Printf("cannot encode the reply of %s: %v", name, err)
