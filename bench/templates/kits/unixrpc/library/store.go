@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"log"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -74,7 +75,7 @@ func (s *Store) commit(request Request) string {
 			continue
 		}
 		// With the proposer in the value, competing proposals differ even for the same request.
-		s.peer.Start(s.instance(), fmt.Sprintf("%v from peer %d", request, host.Me))
+		s.peer.Start(s.instance(), fmt.Sprintf("%v via n%d for %d", request, host.Number, s.instance()))
 		for interval := minPollInterval; !s.applyNext(); {
 			time.Sleep(interval)
 			if interval < maxPollInterval {
@@ -92,11 +93,13 @@ func (s *Store) applyNext() bool {
 	if status != @@decided@@ {
 		return false
 	}
-	request, isProposed := parseRequest(value)
-	if !isProposed {
-		log.Fatalf("Paxos decided a value that no peer proposed: instance %d, %#v", instance, value)
+	text, _ := value.(string)
+	command := strings.TrimSuffix(text, fmt.Sprint(" for ", instance))
+	request, isRequest := parseRequest(command)
+	if !isRequest || command == text {
+		log.Fatalf("Paxos decided a value that no peer proposed for instance %d: %v", instance, value)
 	}
-	host.ReportEntry(instance, fmt.Sprint(value))
+	host.ReportEntry(instance, command)
 	s.state.execute(request)
 	s.peer.Done(instance)
 	atomic.AddInt32(&s.next, 1)
