@@ -151,17 +151,23 @@ LAB_KEYS, LAB_CLIENTS = 8, 5
 """Each client is a process. Five allow for concurrent requests while some clients still believe in an old leader."""
 LAB_WRITES: Final = (1, 1, 1, 8)
 """The writes of a step. After many, the absent server may need a snapshot."""
-LAB_REQUEST_PACKETS: Final = 12
-"""The approximate number of packets between two servers for one request from each client."""
-LAB_ELECTION_PACKETS: Final = (2, 3, 4, 4, 6, 8, 12)
-"""The packets after which a new leader leaves. A vote takes two, and so does each heartbeat or repair of a log."""
+LAB_REQUEST_PACKETS: Final = 16
+"""The most packets before a leader leaves. All clients are served after about ten, and then keep believing in it."""
+LAB_ELECTION_PACKETS: Final = (1, 2, 3, 5, 6, 8)
+"""The packets after which a new leader leaves. The first elects it, and each heartbeat or log repair takes two."""
 LAB_INTERRUPTED_LEADERS: Final = (0, 1, 2, 2, 3)
 LAB_STRANDED: Final = (0, 1)
 """The number of leaders that leave before clients are served again, and the new writes as each leaves."""
-LAB_FOLLOWER_LEAVES, LAB_KEEPS_CLIENTS, LAB_MESSAGE_FAULT_SHARE = 0.2, 0.7, 0.4
+LAB_FOLLOWER_LEAVES, LAB_KEEPS_CLIENTS, LAB_MESSAGE_FAULT_SHARE = 0.3, 0.7, 0.4
 """The probabilities of these `Scene` fields in a round. Clients that reach each new leader keep all logs alike."""
-LAB_RESTARTED: Final[dict[Restarted, int]] = {"nobody": 5, "survivor": 1, "absent": 1, "all": 3}
-"""Weights for which server restarts. If all do, the old leader competes for a term that already has a winner."""
+LAB_RESTARTED: Final[tuple[dict[Restarted, int], ...]] = (
+    {"nobody": 1},
+    {"nobody": 2, "survivor": 1, "absent": 1, "all": 3},
+)
+"""Weights for which server restarts. Each round picks one set, because a restart also erases damage in memory.
+
+If all restart just after an election, the old leader competes for a term that already has a winner.
+"""
 
 # Churn runs of nodes and services (bench/search/churn/node_planning.py, sizes.py)
 

@@ -109,7 +109,7 @@ class FaultsOver(Struct, frozen=True):
 
 
 class PacketArrived(Struct, frozen=True):
-    """The packet that a `CountPackets` action waits for has arrived."""
+    """The packet that a `CountPackets` action waits for has arrived, or a server has announced its role."""
 
 
 class Healed(Struct, frozen=True):

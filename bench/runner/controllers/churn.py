@@ -260,7 +260,7 @@ class ChurnController(SteppedController):
     def _find_leader(self) -> Steps:
         """Identify the leader. It sends first while clients are idle. Roles are more reliable, but may be stale."""
         count = self.packet_count
-        has_roles = any(server.role for server in count.servers.values())
+        has_roles = self._has_roles
         count.begin(1, self._present, self._now)
         yield Until(
             self._now + search_tuning.MAX_ROLE_AGE_NS,
@@ -343,6 +343,10 @@ class ChurnController(SteppedController):
     def _is_leader(self, name: str) -> bool:
         server = self.packet_count.servers[name]
         return server.up and server.believes() in PRIMARY_ROLES
+
+    @property
+    def _has_roles(self) -> bool:
+        return any(server.role for server in self.packet_count.servers.values())
 
     @property
     def _minority_size(self) -> int:

@@ -37,14 +37,19 @@ class LabChurnController(ChurnController):
         """All requests are attributed to this server, because the one that responds is unknown."""
         requests.route_to(self._contact)
 
+    @property
+    def reported_changes(self) -> tuple[()]:
+        """Empty, because a summary of packet counts would omit the elections and the faults on clients."""
+        return ()
+
     # The requests
 
     def _read_and_write(self, scene: Scene) -> Attempt:
-        """Let all retries finish. Then one client reads the keys that have changed, and writes."""
+        """Let all retries finish. Then one client reads all keys, which may differ at this leader, and writes."""
         requests = self._requests
         self._end_side_faults()
         yield Until(self._now + self._max_wait, lambda: not requests.in_flight)
-        for key in requests.pending_reads.keys_for(self._contact):
+        for key in requests.pending_reads.reads:
             if not (yield from self._complete(requests.read_key(self._contact, key, None))):
                 return False
         requests.skip_key()
@@ -91,9 +96,30 @@ class LabChurnController(ChurnController):
         else:
             self._start_message_faults(scene.message_faults)
             yield from self._count_in_election(scene.packets)
-            self._leader = self._acting_leader(scene)
         self._end_side_faults()
         self._change_majority(scene)
+
+    def _count_in_election(self, packets: int) -> Steps:
+        """If servers report their roles, the count begins with the vote that elects a leader."""
+        if not self._has_roles or self._leader in self._present:
+            yield from super()._count_in_election(packets)
+            return
+        yield from self._await_new_leader()
+        yield from self._await_packets(packets - 1, self._election_timeout)
+
+    def _await_new_leader(self) -> Steps:
+        """A server that has just returned may still claim to lead, so wait until one gains that role."""
+        deadline = self._now + self._max_wait
+        elected = set[str]()
+        while not elected and self._now < deadline:
+            before = self._leaders
+            yield Until(deadline, lambda: self._leaders != before)  # noqa: B023
+            elected = self._leaders - before
+        self._leader = min(elected or self._leaders or self._present)
+
+    @property
+    def _leaders(self) -> set[str]:
+        return set(filter(self._is_leader, self._present))
 
     def _start_message_faults(self, names: Sequence[MessageFault]) -> None:
         for name in names:

@@ -273,6 +273,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
     def _listen(self, count: PacketCount) -> None:
         count.servers = self._servers
         self._backend.listen(count, lambda: self._events.append(PacketArrived()))
+        self._assertions.on_role = self._set_role_and_wake
 
     def _heal(self) -> None:
         """End all faults. Reassign the clients of servers that stay down, unless the test is beyond tolerance."""
@@ -451,6 +452,11 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         if server is not None and server.up:
             server.role = role
             self._inbox.post(server)
+
+    def _set_role_and_wake(self, name: str, role: str) -> None:
+        """Quorum churn may be waiting for an election."""
+        self._set_role(name, role)
+        self._events.append(PacketArrived())
 
     def _keep_restarting(self) -> None:
         self._restarts.advance()

@@ -17,8 +17,9 @@ from splitbrain.nemesis.scene import Scene
 def lab_scenes(families: Collection[str], servers: int, random: Random) -> Iterator[Scene]:
     """Yield endless steps for a group of this many servers, using only these fault families."""
     while True:
+        restart_weights = random.choice(search_tuning.LAB_RESTARTED)
         for scene in _round(families, servers // 2, random):
-            restarts = weighted(search_tuning.LAB_RESTARTED, random)
+            restarts = weighted(restart_weights, random)
             loses_power = restarts == "all"  # Only a power failure may stop a majority.
             is_allowed = ("power" if loses_power else "kill") in families
             yield replace(scene, restarts=restarts, loses_power=loses_power) if is_allowed else scene

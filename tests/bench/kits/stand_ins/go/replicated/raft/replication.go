@@ -21,7 +21,7 @@ func (rf *Raft) AppendEntries(args *AppendEntriesArgs, reply *AppendReply) {
 		return
 	}
 	if !rf.hasEntry(args.PrevIndex, args.PrevTerm) {
-		reply.NextIndex = rf.commitIndex + 1
+		reply.NextIndex = rf.retryIndex(args.PrevIndex)
 		return
 	}
 	rf.merge(args.PrevIndex+1, args.Entries)
@@ -41,6 +41,18 @@ func (rf *Raft) acceptLeader(term int, reply *AppendReply) bool {
 		rf.timerStarted = time.Now()
 	}
 	return term == rf.term
+}
+
+// retryIndex lets the leader skip a whole conflicting term.
+func (rf *Raft) retryIndex(rejected int) int {
+	if rejected > rf.lastIndex() {
+		return rf.lastIndex() + 1
+	}
+	index := rf.snapshotIndex + 1
+	for index < rejected && rf.entry(index).Term != rf.entry(rejected).Term {
+		index++
+	}
+	return index
 }
 
 // merge truncates the log only at a conflict, because a longer request may have overtaken this one.
@@ -100,10 +112,9 @@ func (rf *Raft) callFollower(peer, term int, method string, args interface{}) {
 	if rf.term != term {
 		return
 	}
-	if !reply.Success {
-		rf.nextIndex[peer] = reply.NextIndex // The next heartbeat retries.
-	} else if reply.NextIndex > rf.matchIndex[peer] {
-		rf.matchIndex[peer], rf.nextIndex[peer] = reply.NextIndex-1, reply.NextIndex
+	rf.nextIndex[peer] = reply.NextIndex // After a rejection, the next heartbeat retries.
+	if reply.Success && reply.NextIndex > rf.matchIndex[peer] {
+		rf.matchIndex[peer] = reply.NextIndex - 1
 		rf.advanceCommit()
 	}
 }
