@@ -36,6 +36,8 @@ def caveats_of(run: RunMetrics, verdicts: Sequence[Verdict]) -> tuple[Caveat, ..
             "incomplete-final-reads": unread_keys(run) or _failed_final_requests(run),
             UNREAD_SERVERS: unread_servers(run),
         }
+    if run.system.lab and (parts := " and ".join(run.system.lab.unfinished)):
+        texts["unfinished-lab"] = f"not tested: {parts}; once written, remove each from UNFINISHED in the declaration"
     if exchanges := run.finished.summary.exchanges:
         from .responses.ambiguities import discarded_acknowledgement_caveat  # Only declared stores need it.
 
@@ -139,6 +141,7 @@ def _failed_final_requests(run: RunMetrics) -> str:
 def _lacks_roles(run: RunMetrics) -> bool:
     """Whether the user's own adapter starts several servers, and does not say which of them leads."""
     test, system = run.test, run.system
-    if system.database is None or system.cluster is not None or bundled(test.system) or test.schedule:
+    is_users_adapter = system.cluster is None and system.lab is None and not bundled(test.system)
+    if system.database is None or not is_users_adapter or test.schedule:
         return False
     return test.servers > 1 and system.fault_model.failover != 0 and not reports_roles(system.database)

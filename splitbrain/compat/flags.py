@@ -107,11 +107,14 @@ class CompatFlags(Struct, frozen=True):
     """Whether `Http` asks for uncompressed responses, and identifies a redirect's target only by host and port."""
     has_dense_search: bool = True
     """Whether a search has dense walks, varies the system's knobs, and gives some random runs five servers."""
+    ends_stuck_recovery: bool = True
+    """Whether a run of external servers ends once a whole liveness bound has passed without any success."""
 
 
 _PLANNER_8: Final = CompatFlags(
     has_dense_search=False,
     has_strict_http=False,
+    ends_stuck_recovery=False,
     probes_spare_compared_keys=False,
     requires_every_server=False,
     avoids_dequeue_timeouts=False,

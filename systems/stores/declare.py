@@ -22,7 +22,7 @@ from ..system import NamedWorkload, System, Tolerance
 from .adapter import CommandLine, StoreAdapter, StoreAdapterWithRoles, Text
 from .command import split_command
 from .fields import CLUSTER_FIELDS, SECRET_FIELDS, SERVER_FIELDS, FieldSettings, fields_in, require_known_fields
-from .process import TIMEOUT_NS, Process
+from .process import TIMEOUT_NS, LabProcess, Process
 from .protocol import Arguments, Kind, StoreProtocol, TcpProtocol
 
 HEAD_START: Final = "5s"
@@ -126,6 +126,8 @@ def store(
             raise UsageError(f"store(): {argument} is {function!r:.80}: pass a regular function that takes a Site")
     if type(unprivileged) is not bool:
         raise UsageError(f"store(): unprivileged is {unprivileged!r:.80}: pass True or False")
+    if lab is not None and isinstance(client, Process):
+        client = LabProcess(**vars(client), lab=lab)
     kinds = _request_kinds(client)
     adapter_class = StoreAdapterWithRoles if "status" in kinds else StoreAdapter
     adapter = adapter_class(
@@ -148,6 +150,7 @@ def store(
     _require_usable_knobs(adapter, knobs, groups)
     if writes_to and writes_to not in (known := [*groups, *deploy(servers, None, groups).servers]):
         raise UsageError(f"store(): writes_to is {writes_to!r:.80}: choose from {', '.join(known)}")
+    adapter._announces_roles = lab is not None and lab.reports_roles
     adapter.ports = (port,) if port else ()
     adapter.unprivileged = unprivileged
     adapter.localhost_ports = localhost_ports

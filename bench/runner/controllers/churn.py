@@ -17,6 +17,7 @@ wait for whichever comes first. In `requests.read(server, timeout)` and the like
 
 from collections.abc import Callable, Generator, Mapping, Sequence
 from itertools import cycle, islice
+from typing import Final
 
 from splitbrain.nemesis import search_tuning
 from splitbrain.nemesis.cluster.state import PRIMARY_ROLES
@@ -34,6 +35,9 @@ from ...runtimes.actions import Undo
 from ..requests.churn import ChurnRequests, TargetedRequest
 from .interface import Until
 from .stepped import UNTIL_UNDONE, SteppedController, Steps
+
+SIDE_FAULT_NS: Final = UNTIL_UNDONE - 1
+"""Like `UNTIL_UNDONE`, for faults other than a departure. The shrinker counts scenes by that exact duration."""
 
 Attempt = Generator[Until, None, bool]
 """A coroutine that returns whether clients were served."""
@@ -180,6 +184,12 @@ class ChurnController(SteppedController):
             yield from self._until_served(self._requests.read, [server])
         yield from self._send_pending_reads()
 
+    def _complete(self, request: TargetedRequest) -> Attempt:
+        """Wait for the request. Sending one at a time reuses one client, which already knows the leader."""
+        yield Until(self._now + self._max_wait, lambda: request.is_over)
+        self._requests.drop_unsent()
+        return request.has_succeeded
+
     def _await_requests(self, pending: Sequence[TargetedRequest]) -> Steps:
         """Wait for the requests. If one fails, drop the unsent requests for the same server."""
         end = self._now + self._election_timeout
@@ -250,7 +260,7 @@ class ChurnController(SteppedController):
     def _find_leader(self) -> Steps:
         """Identify the leader. It sends first while clients are idle. Roles are more reliable, but may be stale."""
         count = self.packet_count
-        has_roles = any(server.role for server in count.servers.values())
+        has_roles = self._has_roles
         count.begin(1, self._present, self._now)
         yield Until(
             self._now + search_tuning.MAX_ROLE_AGE_NS,
@@ -333,6 +343,10 @@ class ChurnController(SteppedController):
     def _is_leader(self, name: str) -> bool:
         server = self.packet_count.servers[name]
         return server.up and server.believes() in PRIMARY_ROLES
+
+    @property
+    def _has_roles(self) -> bool:
+        return any(server.role for server in self.packet_count.servers.values())
 
     @property
     def _minority_size(self) -> int:

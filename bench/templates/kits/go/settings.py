@@ -1,5 +1,6 @@
 """The settings that all labs share. Each server and clerk runs in its own process."""
 
+from collections.abc import Sequence
 from pathlib import Path
 
 from splitbrain import (
@@ -24,16 +25,20 @@ def few(servers: int) -> int:
     return max(1, (servers - 1) // 2)
 
 
-# All servers may lose power together. Nothing in the labs expires.
-TOLERANCE = Tolerance(kill=few, pause=few, power=lambda servers: servers, expiry=False)
+# All servers may lose power together. Nothing in the labs expires, or exits by design.
+TOLERANCE = Tolerance(
+    kill=few, pause=few, power=lambda servers: servers, expiry=False, watchdog=False
+)
 # Reports leave out the code of the course and of the kit.
 FRAMEWORK = (
     "labrpc/*",
     "labgob/*",
     "tester1/*",
+    "tester1/*/*",
     "kvtest1/*",
     "raft/persister.go",
-    "splitbrain/*",
+    "splitbrain/host/*",
+    "splitbrain/*/main.go",
 )
 
 
@@ -43,6 +48,9 @@ def lab(
     *,
     has_append: bool = True,
     maxraftstate: int | None = None,
+    unfinished: Sequence[str] = (),
+    reports_roles: bool = "@@reports_roles@@",
+    partitions_reject: bool = False,
     **settings: object,
 ) -> System:
     """Declare a lab. `settings` are further arguments of `store`.
@@ -78,6 +86,9 @@ def lab(
         defaults={"clients": 3, "rate": 15, "time": 10 * SECOND},
         lab=CourseLab(
             framework=FRAMEWORK,
+            reports_roles=reports_roles,
+            partitions_reject=partitions_reject,
+            unfinished=tuple(unfinished),
         ),
         **settings,
     )
