@@ -32,14 +32,14 @@ MISTAKES = {
 }
 
 
-def build(project: Path, lab: str, mistake: str | None = None) -> Path:
+def build(project: Path, lab: str, mistake: Mistake | str | None = None) -> Path:
     """Copy the stand-in to `project`, install the kit, and compile a lab. Return the lab's declaration."""
     source = project / "src"
     shutil.copytree(STAND_INS / "replicated", source)
     shutil.copytree(STAND_INS / "common" / "labrpc", source / "labrpc")
     (source / "go.mod").write_text("module course\n\ngo 1.15\n")
     if mistake:
-        _plant(MISTAKES[mistake], source)
+        _plant(MISTAKES[mistake] if isinstance(mistake, str) else mistake, source)
     installation = labrpc.detect(project)
     for path, text in installation.files.items():
         (project / path).parent.mkdir(parents=True, exist_ok=True)

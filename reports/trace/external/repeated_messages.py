@@ -8,7 +8,7 @@ The protocol is unknown, so healthy heartbeats are shown too.
 """
 
 from collections import defaultdict
-from collections.abc import Hashable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from typing import Final, NamedTuple
 
 from splitbrain.histories.operation import Operation
@@ -55,21 +55,25 @@ def repeated_messages(observed: ExternalTimeline, stuck: Operation) -> dict[Ref,
 
 def _messages_by_pair(observed: ExternalTimeline, stuck: Operation) -> dict[frozenset[str], list[Transfer]]:
     network = observed.network
-    end = _end_of_wait(observed, stuck)
+    # The wait ends with the client's next success. Its own messages count only while it retries the same request.
+    wait_end = _next_invocation(observed, stuck, lambda op: op.outcome == "ok")
+    retries_end = _next_invocation(observed, stuck, lambda op: (op.f, op.key) != (stuck.f, stuck.key))
     logins = (exchange for exchange in network.exchanges if exchange.request and exchange.request.is_handshake)
     handshakes = {transfer for exchange in logins for transfer in exchange.transfers}
     by_pair = defaultdict(list)
     for message in network.in_send_order:
+        nodes = frozenset((message.src, message.dst))
+        end = min(wait_end, retries_end) if stuck.node in nodes else wait_end
         is_role_poll = message.src == message.dst
         if stuck.invoked <= message.sent < end and not is_role_poll and message not in handshakes:
-            by_pair[frozenset((message.src, message.dst))].append(message)
+            by_pair[nodes].append(message)
     return by_pair
 
 
-def _end_of_wait(observed: ExternalTimeline, stuck: Operation) -> int:
-    """Return when the client began its next successful operation, or else the end of the run."""
+def _next_invocation(observed: ExternalTimeline, stuck: Operation, matches: Callable[[Operation], bool]) -> int:
+    """Return when the stuck client began its next matching operation, or else the end of the run."""
     later = (op for op in observed.operations.values() if op.node == stuck.node and op.invoked > stuck.invoked)
-    return next((op.invoked for op in later if op.outcome == "ok"), observed.run.record.ended_at)
+    return next((op.invoked for op in later if matches(op)), observed.run.record.ended_at)
 
 
 def _conversation(network: Network, messages: Sequence[Transfer], min_count: int) -> Conversation:

@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 from store_clients import Client, site_of
 
-from splitbrain import SECOND, ContractError, Process, Unknown, UsageError, store
+from splitbrain import SECOND, ContractError, CourseLab, Process, Unknown, UsageError, store
 
 PROCESS = Process(command="clerk", write="put {key} {value}", read="get {key}")
 Start = Callable[[str], Client]
@@ -92,3 +92,36 @@ def test_a_single_option_value_is_not_split_into_characters() -> None:
 def test_the_default_timeout_leaves_room_for_retries() -> None:
     assert store("kvd", port=7000, client=PROCESS).defaults["timeout"] == 10 * SECOND
     assert store("kvd", port=7000, client=PROCESS, defaults={"timeout": SECOND}).defaults["timeout"] == SECOND
+
+
+def lab_client(body: str) -> "closing[Client]":
+    lab = CourseLab(framework=("host/*",))
+    client = Client(PROCESS, dial=None)
+    client.connection = store("kvd", port=7000, client=scripted(body), lab=lab).database.connect(site_of())
+    return closing(client)
+
+
+@pytest.mark.parametrize("text", ["ErrNoKey", "not found", "7 and more"])
+def test_any_result_of_a_lab_is_a_value(text: str) -> None:
+    with lab_client(f"echo @response {text}") as client:
+        assert client("read") == text
+
+
+def test_a_panic_of_a_lab_shows_only_the_frames_of_the_solution() -> None:
+    frames = {
+        "runtime.throw": "/usr/lib/go/src/runtime/panic.go",
+        "lab/kv.(*Clerk).Put": "/my lab/kv/client.go",
+        "lab/host.Run": "/my lab/host/process.go",
+    }
+    stack = "".join(rf"{function}(0x1)\n\t{path}:7 +0x1\n" for function, path in frames.items())
+    output = rf"panic: no\n\ngoroutine 1 [running]:\n{stack}\ngoroutine 2 [select]:\n{stack}"
+    with lab_client(f"printf '{output}' >&2; exit 2") as client:
+        assert client("write", 1) is Unknown
+        assert client.error.endswith("'panic: no at kv.(*Clerk).Put (client.go:7)'")
+
+
+def test_only_a_kit_can_reject_a_solution(start: Start) -> None:
+    body = "echo use random IDs >&2; exit 64"
+    assert start(body)("write", 1) is Unknown
+    with lab_client(body) as client, pytest.raises(UsageError, match="cannot run this solution: use random IDs"):
+        client("write", 1)

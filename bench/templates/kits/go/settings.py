@@ -39,6 +39,7 @@ FRAMEWORK = (
     "raft/persister.go",
     "splitbrain/host/*",
     "splitbrain/*/main.go",
+    "splitbrain/*_library/*",
 )
 
 

@@ -11,10 +11,9 @@ pytestmark = [needs_tracer, pytest.mark.slow, pytest.mark.long]
 
 SERVER = """
 import os, socket, sys, time
-logs = [open(f"log{number}", "ab+", buffering=0) for number in range(100)]  # So many that one surely gets zeros.
+logs = [open(f"log{number}", "ab+", buffering=0) for number in range(30)]  # So many that one surely gets zeros.
 os.sync()
 if any(open(log.name, "rb").read().endswith(b"\\0") for log in logs):
-    print("found zeros", flush=True)
     REACTION
 for log in logs:
     log.write(b"x" * 5000)
@@ -45,10 +44,10 @@ def test_a_stop_signal_is_not_a_failure_to_start(tmp_path, reaction, warns):
     (tmp_path / "server.py").write_text(SERVER.replace("REACTION", reaction))
     declaration = tmp_path / f"{tmp_path.name}.py"
     declaration.write_text(DECLARATION)
-    faults = [
-        Fault(unit=0, family="power", at="200ms", lasts="100ms", delay="1ms"),
-        Fault(unit=1, family="deploy", at="1500ms", lasts="100ms"),
-    ]
-    result = run(str(declaration), seed=1, schedule=faults, time="3s", rate=5, clients=1)
-    assert any(line.text == "found zeros" for line in result.servers.logs)
+    faults = []
+    for turn in range(6):  # Successive power failures go through the patterns of data loss.
+        faults.append(Fault(unit=2 * turn, family="power", at=f"{turn}.2s", lasts="100ms", delay="1ms"))
+        faults.append(Fault(unit=2 * turn + 1, family="deploy", at=f"{turn}.7s", lasts="100ms"))
+    result = run(str(declaration), seed=1, schedule=faults, time="7s", rate=5, clients=1)
+    assert any(loss.has_zeros for effect in result.record.effects for loss in effect.losses)
     assert any("left zeros" in warning for warning in result.record.warnings) == warns
