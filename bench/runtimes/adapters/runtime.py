@@ -3,7 +3,7 @@
 A run calls `AdapterRuntime` in this order:
 
 1. `__enter__` starts the servers (`ClusterStartup`) and the clients.
-2. `perform` starts operations and faults, and `advance` returns their results and any crashes.
+2. `perform` starts operations and faults, and `advance` returns their results and any crashes (`CrashReporter`).
 3. The action `Heal` ends all faults. `advance` reports `Healed` once the servers are ready again.
 4. `findings` runs the adapter's checks, and compares the replicas (`FinalChecks`).
 5. `__exit__` ends all processes. `record` returns the fault effects, roles and warnings for the report.
@@ -14,7 +14,6 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack, closing, suppress
 from dataclasses import replace
 from itertools import cycle
-from signal import SIGABRT, SIGBUS
 from types import TracebackType
 from urllib.parse import quote
 
@@ -26,7 +25,7 @@ from splitbrain.nemesis.injection.crash_point_selector import CrashPointSelector
 from splitbrain.nemesis.injection.injector import FaultInjector
 from splitbrain.nemesis.injection.packet_count import PacketCount
 from splitbrain.nemesis.injection.thread_suspender import ThreadSuspender
-from splitbrain.reports.model.origin import SHELL_SIGNAL_OFFSET, Origin, may_excuse
+from splitbrain.reports.model.origin import may_excuse
 from splitbrain.reports.model.record import Finding
 from splitbrain.support.garbage_collection import rare_collections
 from splitbrain.support.interrupts import INTERRUPTS
@@ -44,7 +43,6 @@ from ..actions import (
     Crashed,
     FaultsOver,
     Healed,
-    HostLost,
     Inject,
     Invoke,
     PacketArrived,
@@ -54,7 +52,7 @@ from ..actions import (
 from ..activity import Activity
 from ..assertions.collector import Collector
 from ..base import BaseRuntime
-from ..crash import CrashError, describe_exit_code, origin_of_exit
+from ..crash import CrashError
 from ..kind import RuntimeConfig
 from ..processes.clients.client import Client
 from ..processes.facts import settings_and_limits
@@ -66,11 +64,11 @@ from ..runtime import RuntimeRecord, StoppedProcess
 from .adapter_errors import calling
 from .admin_calls import AdminCalls
 from .backend import CLIENTS, Backend
+from .crash_reporter import CrashReporter
 from .diagnostics import ServerDiagnostics
 from .fault_primitives import DatabaseSupervisor, PacketLinks
 from .final_checks import FinalChecks
 from .inbox import Inbox
-from .log_summary import last_log_lines, log_tail
 from .named_faults import requested_families
 from .restarts import Restarts
 from .served_requests import ServedRequests
@@ -164,7 +162,6 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         )
         supervisor = DatabaseSupervisor(self._servers, self._recorder, backend.caller, clock, self._shutdowns)
         self._supervisor = supervisor
-        self._restarts = Restarts(self._servers.values(), supervisor.start, clock, self._report_bug_signal)
         links = PacketLinks(backend.network, self._round_trips, clock)
         primitives = FaultPrimitives(
             timers,
@@ -214,9 +211,17 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         self._heals_on_violation = test.heal_on_violation and test.goal == "all" and not test.requests
         self._healing = False
         """True from then until the servers are ready again."""
-        self._has_crashed = False  # True after a crash that no fault explains.
         self._final_checks = FinalChecks(backend, self._servers)
         self._diagnostics = ServerDiagnostics(database, backend, self._servers)
+        self._crashes = CrashReporter(
+            backend,
+            self._events,
+            injector=self._injector,
+            supervisor=supervisor,
+            diagnostics=self._diagnostics,
+            on_corrupt_server_exit=self._on_corrupt_server_exit,
+        )
+        self._restarts = Restarts(self._servers.values(), supervisor.start, clock, self._crashes.report_bug_signal)
         self._startup = ClusterStartup(
             database,
             backend,
@@ -385,7 +390,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
     def _untested_servers(self) -> tuple[str, ...]:
         """Return coverage warnings for a user's store. Explicit requests and application tests may skip servers."""
         test = self._backend.config.test
-        if test.requests or self._has_crashed or bundled(test.system) or defines(self._database, "checks"):
+        if test.requests or self._crashes.has_crashed or bundled(test.system) or defines(self._database, "checks"):
             return ()
         # bench/checking/replica_reads.py covers a workload that must read every server.
         unread_warning = "" if self._reads_own_server or has_process_client(self._database) else self._served.warning
@@ -419,19 +424,19 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
                 server.read_assertions()
 
         are_running = all(server.up and not server.blocked for server in self._servers.values())
-        if self._has_crashed or not (self._is_healed and are_running):
+        if self._crashes.has_crashed or not (self._is_healed and are_running):
             return ()
         return self._assertions.blocked_calls.check(wait, self._clock.origin)
 
     def _run_checks(self, checks: Sequence[Check]) -> tuple[Finding, ...]:
         """Run the adapter's checks against a running server. Raises CrashError if a server crashes meanwhile."""
-        if not checks or self._has_crashed:
+        if not checks or self._crashes.has_crashed:
             return ()
         site = next((site for name, site in self._sites.items() if self._servers[name].up), None)
         site = replace(site or next(iter(self._sites.values())), keys=sorted(self._inbox.keys))
 
         def should_continue() -> bool:
-            return not (self._has_crashed or self.has_broken_assertion)
+            return not (self._crashes.has_crashed or self.has_broken_assertion)
 
         self._final_checks.run(checks, site, should_continue, self._poll_servers)
         for crash in self._events.take():
@@ -525,69 +530,17 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         self._supervisor.members.advance()
         self._restarts.advance()
         self._backend.read_assertions()
-        for name, server in self._servers.items():
+        for server in self._servers.values():
             server.read_assertions()
-            if server.unreachable and not server.lost:
-                self._report_lost_server(server, server.unreachable)
-            if (code := server.crash_exit_code) is not None:
-                tail = log_tail(server)
-                diagnosis = "; ".join((tail, *self._backend.describe_unsupported_features({name: server})))
-                details = f", {describe_exit_code(code)}: {diagnosis}{self._diagnostics.job_advice(code)}"
-                origin = server.crash_origin()
-                may_be_watchdog = self._may_have_watchdog(server) and not origin.is_bug_signal
-                self._report_crash(name, f"{name} exited unexpectedly", origin, details, may_be_watchdog)
-
-    def _report_bug_signal(self, server: Server, code: int) -> None:
-        """A restart policy declares that a server may exit, but not with a signal such as SIGSEGV."""
-        if origin_of_exit(code, server.log, server.log_start_offset).is_bug_signal:
-            self._report_exit(server, code, "exited unexpectedly")
+            self._crashes.check(server)
 
     def _report_failed_shutdown(self, server: Server, code: int) -> None:
-        """Many servers exit with an error code after a stop signal, but none aborts by design."""
-        has_aborted = any(code in (-signal, SHELL_SIGNAL_OFFSET + signal) for signal in (SIGABRT, SIGBUS))
-        is_unexplained_abort = has_aborted and not self._injector.exit_ignore_reason(server.name)
-        if is_unexplained_abort or origin_of_exit(code, server.log, server.log_start_offset).is_bug_signal:
-            self._report_exit(server, code, "crashed while shutting down")
-
-    def _report_exit(self, server: Server, code: int, event: str) -> None:
-        """Report a crash of a server that will restart anyway."""
-        if not self._injector.is_damaged(server.name):
-            origin = origin_of_exit(code, server.log, server.log_start_offset)
-            details = f", {describe_exit_code(code)}: {log_tail(server)}"
-            log = last_log_lines(server)
-            self._events.append(Crashed(server.name, f"{server.name} {event}", details=details, origin=origin, log=log))
-
-    def _may_have_watchdog(self, server: Server) -> bool:
-        """Without a declaration, allow for a watchdog only if the search chose the disk stalls, and not the user."""
-        test, system = self._backend.config.test, self._backend.config.system
-        declared = system.fault_model.tolerance(server.site.group).watchdog
-        if declared is not None:
-            return declared
-        return test.rules.stalls_syncs and test.plan is not None and test.plan.aim is not None
-
-    def _report_crash(
-        self, name: str, sentence: str, origin: Origin, details: str = "", may_be_watchdog: bool = False
-    ) -> None:
-        """Report a crash. A server with corrupted files stays down, so reassign its clients if `_heal` has run."""
-        ignore_reason = self._injector.exited(name, may_be_watchdog=may_be_watchdog)  # "" if the exit is a failure
-        self._has_crashed |= not ignore_reason
-        log = last_log_lines(self._servers[name])
-        self._events.append(Crashed(name, sentence, ignore_reason, details=details, origin=origin, log=log))
-        if self._is_healed and self._injector.is_damaged(name):
-            self._move_stranded_clients()
-
-    def _report_lost_server(self, server: Server, reason: str) -> None:
-        server.lost = True
-        self._supervisor.kill(server.name, "kill")
-        self._events.append(HostLost(server.name, reason))
+        self._crashes.report_failed_shutdown(server, code)
 
     def _handle_failed_start(self, server: Server, message: str) -> None:
-        """Raise CrashError, unless the server fails during a heal because of a fault or an unreachable host."""
-        origin = server.crash_origin()
-        is_explained = may_excuse(self._injector.exit_ignore_reason(server.name), origin)
-        if not (self._healing and (server.unreachable or is_explained)):
-            raise CrashError(message, origin, server.name, last_log_lines(server))
-        if self._injector.is_damaged(server.name):  # A fault has corrupted its files.
-            self._report_crash(server.name, message, origin)
-        else:
-            self._report_lost_server(server, message)
+        self._crashes.handle_failed_start(server, message, is_healing=self._healing)
+
+    def _on_corrupt_server_exit(self) -> None:
+        """A server with corrupted files stays down, so reassign its clients if `_heal` has already run."""
+        if self._is_healed:
+            self._move_stranded_clients()

@@ -4,7 +4,7 @@
         -subj /CN=vault.test -addext subjectAltName=DNS:vault.test -keyout vault.key -out vault.crt
     splitbrain run vault_store.py
 
-The active server serves reads from its own copy, which is stale if it has just been replaced. vault.py avoids that.
+The active server serves reads from its own copy, which is stale if it has been replaced. vault.py avoids that.
 """
 
 import json
