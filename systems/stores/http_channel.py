@@ -51,6 +51,6 @@ class HttpChannel(TcpChannel):
                 hosts.append(Fields(self._settings, server).fill(tls.server_name))
             if port in server.localhost_ports.get(server.name, ()):
                 hosts += ("localhost", "127.0.0.1")
-            if url.hostname in map(str.lower, hosts) and port == declared_port(server):
+            if url.hostname in [host.lower() for host in hosts] and port == declared_port(server):
                 return "" if server is self._site else server.name
         return ""

@@ -80,8 +80,8 @@ class TestRuns:
     def test_a_partition_does_not_separate_the_step_from_its_server(self) -> None:
         cut = Fault(unit=1, family="partition", shape="isolate", on="n1", at=0, lasts=6 * SECOND)
         result = run("sealed_stores:plain", schedule=[cut, KILL], servers=2, clients=1, time="7s", seed=1)
-        killed, partition = result.record.effects
-        assert killed.stopped < partition.stopped
+        ended = {effect.family: effect.stopped for effect in result.record.effects}
+        assert ended["kill"] < ended["partition"]
 
     @pytest.mark.parametrize("name", ["stays_sealed", "complains"])
     def test_a_step_that_keeps_failing_is_neither_a_violation_nor_a_pass(self, name: str) -> None:

@@ -146,7 +146,7 @@ def declaration(folder: Path) -> str:
 def test_a_simulated_run_replays_exactly(declaration: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("SPLITBRAIN_DATE")  # The default date suits a new certificate.
     kill = Fault(unit=0, family="kill", on="n1", at=SECOND, lasts=SECOND)
-    first = run(declaration, schedule=[kill], time="5s", seed=1)
+    first = run(declaration, schedule=[kill], time="5s", rate=20, seed=1)
     monkeypatch.setenv("PADDING", "x" * 1000)
     assert first.grade == "valid"
     assert run(first.test).record.event_log == first.record.event_log != ""

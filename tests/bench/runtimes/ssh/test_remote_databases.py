@@ -163,5 +163,5 @@ def test_remote_assertions_arrive_even_if_they_exceed_a_response(ssh_hosts: sshd
 
 def test_a_store_runs_unprivileged_and_is_unsealed(ssh_hosts: sshd.Hosts) -> None:
     remote = Remote(hosts=("db1",), python=sys.executable)
-    record = run("sealed_stores:unprivileged", remote=remote, mode="real", faults="none", operations=20, rate=50).record
+    record = run("sealed_stores:unprivileged", remote=remote, faults="none", operations=20, rate=50).record
     assert record.grade == "valid", record.sentence
