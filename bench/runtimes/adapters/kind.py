@@ -7,9 +7,10 @@ partitions, and `--faults partition` raises a UsageError that names a suitable n
 The *swarm* is the set of fault types that a run may use if `--faults` names none.
 """
 
-from contextlib import AbstractContextManager
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, closing, contextmanager
 from dataclasses import replace
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 import msgspec
 
@@ -20,6 +21,7 @@ from splitbrain.nemesis.partitions import SHAPES
 from splitbrain.nemesis.planning.episodes import SHAPE_WEIGHTS
 from splitbrain.nemesis.schedule_file import is_schedule_file
 from splitbrain.nemesis.selection import NONE, SWARM, is_swarm, parse
+from splitbrain.support.interrupts import INTERRUPTS
 from splitbrain.systems.admin import operations_of
 from splitbrain.systems.database import programs_of, supports_membership_changes
 from splitbrain.systems.system import FaultModel, System
@@ -36,6 +38,9 @@ from ..tracer.isolation import namespaces_required
 from ..tracer.self_test import best_isolation, isolation_note, tracer_unavailable_reason
 from ..tracer.tracer import VERSION, is_supported
 from .programs import chosen_programs, find, versions
+
+if TYPE_CHECKING:
+    from .runtime import AdapterRuntime
 
 PARTITION_FAULTS: Final = ("partition", "moving")
 SIMULATOR_PRIMITIVES: Final = frozenset(
@@ -221,7 +226,7 @@ def _open(config: RuntimeConfig) -> AbstractContextManager[Runtime]:
         return AdapterRuntime(config, RemoteBackend)
     from .local_backend import LocalBackend
 
-    return AdapterRuntime(config, LocalBackend)
+    return _opened(lambda: AdapterRuntime(config, LocalBackend))
 
 
 def _open_simulated(config: RuntimeConfig) -> AbstractContextManager[Runtime]:
@@ -236,7 +241,18 @@ def _open_simulated(config: RuntimeConfig) -> AbstractContextManager[Runtime]:
     from .runtime import AdapterRuntime
     from .simulated_backend import SimulatedBackend  # It needs Linux.
 
-    return AdapterRuntime(config, SimulatedBackend)
+    return _opened(lambda: AdapterRuntime(config, SimulatedBackend))
+
+
+@contextmanager
+def _opened(create: "Callable[[], AdapterRuntime]") -> Iterator[Runtime]:
+    """Defer Ctrl-C until the runtime can be closed, because its constructor already starts processes."""
+    with INTERRUPTS.deferred():
+        runtime = create()
+    with closing(runtime):
+        INTERRUPTS.raise_if_pending()
+        with runtime:
+            yield runtime
 
 
 KIND: Final = RuntimeKind(

@@ -237,7 +237,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         self._note_shell_syntax(error)
         if isinstance(error, UsageError):
             self._explain_warm_up(error)
-        with closing(self), suppress(BenchError):  # A run may have ended because its network has failed.
+        with closing(self), suppress(BenchError):  # The network may have failed, or the tracer been interrupted.
             if error is None:
                 self._count_packets()
             if isinstance(error, Exception | None):  # Not after Ctrl-C.
@@ -402,11 +402,12 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
     def close(self) -> None:
         """End all processes and remove their files. A second call has no effect."""
         self._end_time = self._end_time or self.now
-        with self._stack:
+        with INTERRUPTS.deferred(), self._stack:
             for client in self._clients:
                 client.close()
             self._admin.close()
             self._supervisor.close()
+        INTERRUPTS.raise_if_pending()
 
     def _request_primitive(self) -> Requests | None:
         """Create the primitive for request faults. Only applications have one."""

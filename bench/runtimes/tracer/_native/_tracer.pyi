@@ -41,8 +41,10 @@ class WireHooks(Protocol):
 class Loop:
     """The event loop of one run. Machines, wires and connection ends are identified by numbers."""
 
-    def __new__(cls, socket: int, replies: int, processor: Callable[[], int], fail: Callable[[], NoReturn], /) -> Loop:
-        """Send requests to `socket`. Call `processor` periodically to pick a CPU, and `fail` if the tracer exits."""
+    def __new__(
+        cls, socket: int, replies: int, processor: Callable[[], int], fail: Callable[[bool], NoReturn], /
+    ) -> Loop:
+        """Send requests to `socket`. Call `processor` periodically to pick a CPU, and `fail(has_exited)` on errors."""
     def query(self, command: int, node: int, time: int, wall: int, seed: int, data: bytes, /) -> Reply: ...
     def close(self) -> None:
         """Drop all events and hooks, and close all ends. Without this call the loop is never freed."""

@@ -28,19 +28,25 @@ public:
 
     // Send a request, and return its reply. The tracer may first ask its own questions, marked `SliceEnd::query`, such
     // as whether to start a fault. `on_query` receives each with the node's time, and returns the response.
+    //
+    // Ctrl-C or an exception in `on_query` abandons the exchange, and all later requests fail. Otherwise the tracer
+    // could take the next request for a response, and both sides would wait forever.
     template <class Handler>
     Reply query(tracer::Request request, const std::string& data, Handler on_query) {
+        if (is_in_exchange_) call(fail_, /* has_exited */ false);
         // Periodically choose the CPU that the tracer pins itself to. After `close`, the socket is -1, and this call
         // throws "the tracer is closed".
         if (count_++ % requests_per_cpu_choice == 0 || socket_ < 0) processor_ = call(choose_processor_).as<int64_t>();
         request.processor = processor_;
         request.size = data.size();
+        is_in_exchange_ = true;
         send_all(tracer::bytes_of(request) + data);
         Reply reply = next_reply();
         for (; reply.slice_end == SliceEnd::query; reply = next_reply()) {
             std::string response = on_query(reply.output, reply.time);
             send_all(tracer::bytes_of(uint64_t{response.size()}) + response);
         }
+        is_in_exchange_ = false;
         return reply;
     }
 
@@ -61,6 +67,7 @@ private:
     Ref choose_processor_, fail_;
     uint64_t count_ = 0;
     int64_t processor_ = 0;
+    bool is_in_exchange_ = false;
 
     // Run a blocking call without the GIL, and run Python's signal handlers when it is interrupted.
     template <class Call>
@@ -87,7 +94,7 @@ private:
         for (size_t received = 0; received < size;) {
             ssize_t count =
                 or_raise(blocking([&] { return read(replies_, bytes.data() + received, size - received); }));
-            if (!count) call(fail_);  // The tracer has exited. This throws.
+            if (!count) call(fail_, /* has_exited */ true);
             received += count;
         }
         return bytes;
