@@ -17,11 +17,11 @@ from splitbrain.errors import UsageError
 from splitbrain.nemesis.schedule_file import is_schedule_file
 from splitbrain.nemesis.selection import PLANNER
 from splitbrain.reports.model.record import NO_PROMISE
+from splitbrain.support.module_path import prepend_import_path
 
 from ..definition.catalogue import may_load
 from ..definition.paths import rebase_command, rebase_name, rebase_path
 from ..definition.project import ISOLATED, changes_tests
-from ..definition.python_files import prepend_import_path
 from ..definition.test import Test
 from ..definition.user_files import comparable_hashes, module_file
 from ..run import Progress, Recording, RunResult, run

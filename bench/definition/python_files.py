@@ -15,14 +15,11 @@ import sys
 import warnings
 from dataclasses import dataclass
 from functools import lru_cache
-from importlib import import_module
 from importlib.util import find_spec
 from pathlib import Path
 from typing import Final
 
 PACKAGE_FILE: Final = "__init__.py"
-_LATE_STANDARD_MODULES: Final = ("asyncio", "concurrent", "logging", "queue", "ssl", "tomllib", "xml", "zipfile")
-"""Standard modules that a run may first need after it has loaded the user's code, for example to shrink a failure."""
 
 
 @dataclass(frozen=True)
@@ -51,7 +48,7 @@ def locate(path: str) -> ModuleLocation:
 
     if not source.levels:
         neighbors = {each.stem for each in file.parent.glob("*.py")}
-        # With a script's folder on the import path, a neighbor such as `types.py` would replace the standard module.
+        # A neighbor such as `types.py` can be imported only through its package.
         needs_package = source.imports(root / folders[0]) or not neighbors.isdisjoint(sys.stdlib_module_names)
         if not needs_package:
             return ModuleLocation(file.stem, file.parent)
@@ -59,15 +56,6 @@ def locate(path: str) -> ModuleLocation:
         if source.defines_messages or not neighbors.isdisjoint(source.imported - {folders[0]}):
             return ModuleLocation(file.stem, file.parent, package_root=root)
     return ModuleLocation(".".join((*folders, file.stem)), root)
-
-
-def prepend_import_path(*folders: str) -> None:
-    """Search the user's folders first, but do not let a file such as `logging.py` replace a module that we need."""
-    for name in _LATE_STANDARD_MODULES:
-        paths = (os.path.join(folder, name) for folder in folders)
-        if any(os.path.isfile(f"{path}.py") or is_package(path) for path in paths):
-            import_module(name)
-    sys.path[:0] = folders
 
 
 def is_package(path: str) -> bool:

@@ -19,6 +19,7 @@ from typing import Final
 
 from splitbrain.errors import UsageError
 from splitbrain.support.loading import resolve
+from splitbrain.support.module_path import STANDARD_MODULES
 from splitbrain.systems.running.names import is_cluster, is_url
 
 from .catalogue import SOLUTION, is_simulated_compose_file
@@ -197,7 +198,7 @@ def _words(command: str) -> list[str]:
 
 def _module(module: str, folders: Sequence[Path]) -> UserFile | None:
     """Return the source file of a module: the loaded one, or else the first match in `folders`."""
-    if module.partition(".")[0] in ("splitbrain", *sys.stdlib_module_names):
+    if module.partition(".")[0] in ("splitbrain", *STANDARD_MODULES):
         return None
     stem = module.replace(".", "/")
     names = (f"{stem}/__init__.py", f"{stem}.py")

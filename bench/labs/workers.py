@@ -2,6 +2,7 @@
 
 import os
 import signal
+import sys
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import BrokenExecutor, Future, ProcessPoolExecutor
 from contextlib import contextmanager
@@ -10,6 +11,7 @@ from typing import Any, Final, Self, TypeVar
 
 from splitbrain.errors import BenchError
 from splitbrain.support.interrupts import blocked
+from splitbrain.support.module_path import child_variables
 
 from ..runtimes.processes.workspace import die_with
 
@@ -27,8 +29,10 @@ class Workers:
         self.count = count
         self._unrelated_children = set(active_children())
         self._futures: list[Future[Any]] = []
-        spawning = get_context("spawn")
-        self._pool = ProcessPoolExecutor(count, spawning, _initialize_worker, (os.getpid(),)) if count > 1 else None
+        self._pool = None
+        if count > 1:
+            with _worker_environment():  # The pool starts a resource tracker process at once.
+                self._pool = ProcessPoolExecutor(count, get_context("spawn"), _initialize_worker, (os.getpid(),))
 
     def __enter__(self) -> Self:
         return self
@@ -47,23 +51,30 @@ class Workers:
         """Begin the tasks in order. Returns a function for each, which waits for its result."""
         if self._pool is None:
             return list(tasks)
-        with blocked(), _fixed_hash_seed():  # for the workers that start now; Ctrl-C is only for this process
+        with blocked(), _worker_environment():  # for the workers that start now; Ctrl-C is only for this process
             futures = [self._pool.submit(task) for task in tasks]
             self._futures += futures
         return [future.result for future in futures]
 
 
 @contextmanager
-def _fixed_hash_seed() -> Iterator[None]:
-    """Give new processes the sandbox's hash seed, so that a trusted solution iterates sets in the same order."""
-    before = os.environ.get(HASH_SEED_VARIABLE)
-    os.environ[HASH_SEED_VARIABLE] = "0"
+def _worker_environment() -> Iterator[None]:
+    """Set the variables and the search path that `multiprocessing` copies to new processes.
+
+    They get the sandbox's hash seed, so that a trusted solution iterates sets in the same order.
+    """
+    variables = {HASH_SEED_VARIABLE: "0", "PYTHONSAFEPATH": "1", **child_variables()}
+    original_variables = {name: os.environ[name] for name in variables if name in os.environ}
+    original_path = sys.path
+    os.environ.update(variables)
+    sys.path = variables["PYTHONPATH"].split(os.pathsep)
     try:
         yield
     finally:
-        del os.environ[HASH_SEED_VARIABLE]
-        if before is not None:
-            os.environ[HASH_SEED_VARIABLE] = before
+        sys.path = original_path
+        for name in variables:
+            del os.environ[name]
+        os.environ.update(original_variables)
 
 
 def _initialize_worker(parent: int) -> None:

@@ -1,6 +1,5 @@
 """Wraps a user's class as the client for an existing cluster, and adds the run's prefix to every key."""
 
-import sys
 from contextlib import closing
 from dataclasses import replace
 from pkgutil import resolve_name
@@ -10,6 +9,7 @@ import msgspec
 from splitbrain.errors import UsageError
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value
+from splitbrain.support.module_path import add_project_folder
 
 from ..database import Adapter, Connection, Refused, Site, close_connection
 from ..external.cluster_client import ClusterClient, Status, Statuses
@@ -26,8 +26,7 @@ class OwnClient(ClusterClient):
     settings = {"database": "passed to the class", "prefix": "prepended to the run's key prefix"}
 
     def __init__(self, name: str, directory: str) -> None:
-        if directory not in sys.path:
-            sys.path.insert(0, directory)
+        add_project_folder(directory)
         try:
             self._own = resolve_name(name)()
         except Exception as error:

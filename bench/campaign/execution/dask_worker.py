@@ -26,6 +26,7 @@ from msgspec.structs import replace
 from splitbrain.errors import UsageError
 from splitbrain.reports.events.files import as_json
 from splitbrain.support.loading import resolve
+from splitbrain.support.module_path import PYTHON
 from splitbrain.systems.temporary import root
 
 from ...definition.catalogue import without_loading
@@ -194,11 +195,11 @@ class _Session:
         """List this worker's code versions in a new process. Raises UsageError if the coordinator's differ."""
         output = self._folder / "inventory.json"
         process = subprocess.run(
-            [sys.executable, "-m", inventory.__name__, output],
+            [*PYTHON, "-m", inventory.__name__, output],
             input=self._setup.tests,
             capture_output=True,
             cwd=self._project.directory,
-            env={**os.environ, "PYTHONPATH": self._project.search_path()},
+            env={**os.environ, **self._project.child_variables()},
         )
         if process.returncode:
             last_line = process.stderr.decode(errors="replace").strip().rpartition("\n")[2]

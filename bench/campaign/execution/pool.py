@@ -24,10 +24,10 @@ from typing import IO, Final, TypeAlias, cast
 import msgspec
 
 from splitbrain.support.interrupts import INTERRUPTS, blocked
+from splitbrain.support.module_path import PYTHON, child_variables
 from splitbrain.support.units import SECOND
 
 from ...runtimes.crash import describe_exit_code, error_or_tail_of
-from ...runtimes.processes.launch import search_path
 from ...runtimes.processes.workspace import clean, cpu_seconds_of
 from .forked import ForkedWorker
 from .job import Job, row_without_result
@@ -70,18 +70,17 @@ class Project:
     import_path: Sequence[str] = ()
     exports_import_path: bool = False  # whether the servers get these folders too
 
-    def search_path(self) -> str:
-        """Return the workers' PYTHONPATH."""
-        return self._prepended_to(search_path())
+    def child_variables(self) -> dict[str, str]:
+        """Return the environment variables with the workers' module search path."""
+        return child_variables(*self._folders())
 
     def exported_path(self) -> str | None:
         """Return the PYTHONPATH of the servers that the workers start."""
         inherited = os.environ.get("PYTHONPATH")
-        return self._prepended_to(inherited) if self.exports_import_path else inherited
+        return os.pathsep.join(filter(None, (*self._folders(), inherited))) if self.exports_import_path else inherited
 
-    def _prepended_to(self, path: str | None) -> str:
-        folders = (os.path.abspath(self.directory / folder) for folder in self.import_path)
-        return os.pathsep.join(filter(None, (*folders, path)))
+    def _folders(self) -> list[str]:
+        return [os.path.abspath(self.directory / folder) for folder in self.import_path]
 
 
 class Pool:
@@ -358,11 +357,11 @@ def _through_socket(pipe: IO[bytes]) -> IO[bytes]:
 
 def _spawn_worker(log: IO[bytes], project: Project) -> "subprocess.Popen[bytes]":
     """Start a worker in a new Python interpreter."""
-    for_worker = {"PYTHONHASHSEED": "0", "PYTHONPATH": project.search_path()}
+    for_worker = {"PYTHONHASHSEED": "0", **project.child_variables()}
     for_servers = {"PYTHONHASHSEED": os.environ.get("PYTHONHASHSEED"), "PYTHONPATH": project.exported_path()}
     server_variables = msgspec.json.encode(for_servers).decode()
     return subprocess.Popen(
-        [sys.executable, "-m", MODULE, str(os.getpid()), server_variables],
+        [*PYTHON, "-m", MODULE, str(os.getpid()), server_variables],
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
         stderr=log,

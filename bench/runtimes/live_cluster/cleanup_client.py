@@ -6,7 +6,6 @@ numbered JSON lines, because their responses can arrive in any order.
 
 import os
 import subprocess
-import sys
 import threading
 from collections.abc import Mapping, Sequence
 from concurrent.futures import Future
@@ -16,7 +15,8 @@ from typing import Final
 
 import msgspec
 
-from ..processes.launch import search_path
+from splitbrain.support.module_path import PYTHON, child_variables
+
 from . import cleanup_process
 from .cleanup_process import Request, Verb
 from .shell import Result
@@ -31,12 +31,12 @@ class GuardianClient:
     def __init__(self, undo_log: UndoLog, secrets: Mapping[str, str]) -> None:
         self.has_exited = False
         self._process = subprocess.Popen(
-            [sys.executable, "-P", "-m", cleanup_process.__name__, undo_log.name],
+            [*PYTHON, "-m", cleanup_process.__name__, undo_log.name],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.DEVNULL,
             start_new_session=True,
-            env={**os.environ, "PYTHONPATH": search_path()},
+            env={**os.environ, **child_variables()},
         )
         self._numbers = count()
         self._pending: dict[int, Future[Result]] = {}

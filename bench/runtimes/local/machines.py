@@ -4,14 +4,14 @@ import os
 import signal
 import socket
 import subprocess
-import sys
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Final, Protocol
 from urllib.parse import quote
 
+from splitbrain.support.module_path import PYTHON, child_variables
+
 from ...definition.test import Test
-from ..processes.launch import search_path
 from ..processes.networks.channel import SocketLike
 from ..processes.networks.network import Network, network_of
 from ..processes.workspace import Workspace, clean
@@ -112,13 +112,13 @@ class ThisMachine:
         parent_end, child_end = socket.socketpair()
         with child_end, self.log(server).open("ab") as log:
             process = subprocess.Popen(
-                [*self.network.prefix(server), sys.executable, "-m", SERVER_MODULE, str(child_end.fileno())],
+                [*self.network.prefix(server), *PYTHON, "-m", SERVER_MODULE, str(child_end.fileno())],
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
                 pass_fds=[child_end.fileno()],
                 process_group=0,
-                env={**os.environ, "PYTHONPATH": search_path()},
+                env={**os.environ, **child_variables()},
             )
         self._workspace.register_process(process.pid)
         return ChildProcess(process, parent_end)

@@ -1,17 +1,10 @@
 """The environment in which processes are started."""
 
-import os
 import shutil
-import sys
 from typing import Final
 
 RESPONSE_TIMEOUT_SECONDS: Final = 30.0
 """The timeout for a server's response, in seconds. It normally takes a millisecond, but longer under load."""
-
-
-def search_path() -> str:
-    """Return `sys.path` as a PYTHONPATH for child processes."""
-    return os.pathsep.join(os.path.abspath(entry) for entry in sys.path)
 
 
 def die_with_parent_prefix() -> tuple[str, ...]:

@@ -3,7 +3,6 @@
 import asyncio
 import os
 import socket
-import sys
 from collections.abc import Awaitable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
@@ -13,6 +12,7 @@ import msgspec
 
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value
+from splitbrain.support.module_path import PYTHON, child_variables
 from splitbrain.systems.database import Adapter, Site, Unknown
 from splitbrain.systems.external.declare import external
 from splitbrain.systems.node import ClientNode, Node
@@ -40,10 +40,10 @@ class ServiceProcesses(Adapter):
         server = Server(
             service.main, site.name, port, addresses, str(site.directory), service.leads, service.ports, knobs
         )
-        return [[sys.executable, "-m", f"{__package__}.process", msgspec.json.encode(server).decode()]]
+        return [[*PYTHON, "-m", f"{__package__}.process", msgspec.json.encode(server).decode()]]
 
     def environment(self, site: Site) -> Mapping[str, str]:
-        return {"PYTHONPATH": os.pathsep.join(os.path.abspath(entry) for entry in sys.path), "PYTHONUNBUFFERED": "1"}
+        return {**child_variables(), "PYTHONUNBUFFERED": "1"}
 
     def ready(self, site: Site) -> bool:
         service = self.service

@@ -177,10 +177,12 @@ class Agent:
     def do_spawn(self, id: str, module: str, log: str, tidies: bool = False, directory: str = ".") -> None:
         parent_end, child_end = socket.socketpair()
         os.makedirs("logs", exist_ok=True)
-        environment = {**os.environ, "PYTHONPATH": os.pathsep.join(self.import_path)}
+        # The child adds the project's folders once it has imported Splitbrain (splitbrain/support/module_path.py).
+        folders = os.pathsep.join([*self.import_path, os.path.abspath(directory)])
+        environment = {**os.environ, "PYTHONPATH": os.path.abspath(CODE), "SPLITBRAIN_MODULE_PATH": folders}
         with child_end, open(os.path.join("logs", log), "ab") as output:
             process = subprocess.Popen(
-                [sys.executable, "-m", module, str(child_end.fileno())],
+                [sys.executable, "-P", "-m", module, str(child_end.fileno())],
                 stdin=subprocess.DEVNULL,
                 stdout=output,
                 stderr=output,

@@ -9,7 +9,6 @@ import os
 import pickle
 import select
 import socket
-import sys
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
@@ -17,12 +16,12 @@ from pathlib import Path
 from typing import Any, Final, TypeVar
 
 from splitbrain.errors import BenchError
+from splitbrain.support.module_path import PYTHON, child_variables
 
 from ..crash import tail_of
 from ..processes.clients import worker
 from ..processes.clients.mailbox import Mailbox
 from ..processes.clients.pipe import HEADER, MessagePipe, take_message
-from ..processes.launch import search_path
 from ..processes.networks.link import MAX_PACKET_BYTES
 from .call_log import ADAPTER
 from .environment import adapter_environment
@@ -66,9 +65,9 @@ class TracedLauncher:
             # Garbage collection would find nothing during imports. The launcher re-enables it.
             imports = ", ".join((worker.__name__, *modules))
             program = f"import gc; gc.disable(); import {imports}; {worker.__name__}.call_bench()"
-            command = [sys.executable, "-P", "-u", "-c", program, str(WORKSPACE / LAUNCHER_SOCKET)]
+            command = [*PYTHON, "-u", "-c", program, str(WORKSPACE / LAUNCHER_SOCKET)]
             directory = os.getcwd() if os.access(os.getcwd(), os.X_OK) else "."
-            environment = {**adapter_environment(os.environ), **variables, "PYTHONPATH": search_path()}
+            environment = {**adapter_environment(os.environ), **variables, **child_variables()}
             self.machine.start([command], directory, log, environment)
             self.machine.wake()
             self.control: MessagePipe = self.line(self._accept(listener, log))

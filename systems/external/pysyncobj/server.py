@@ -1,13 +1,12 @@
 """Starts PySyncObj servers and reads their state."""
 
 import importlib.util
-import os
-import sys
 from collections.abc import Mapping, Sequence
 from types import MappingProxyType
 
 from splitbrain.errors import UsageError
 from splitbrain.support.installation import install_command
+from splitbrain.support.module_path import PYTHON, child_variables
 
 from ...database import Adapter, Connection, Program, Site
 from ..declare import describe_divergence
@@ -29,10 +28,10 @@ class PySyncObj(Adapter):
         members = [f"{one.address}:{PEER_PORT}" for one in (site, *site.others)]
         journal = str(site.directory / "journal") if site.options.get("journal") == "yes" else ""
         module = f"{__package__}.program"
-        return [[sys.executable, "-m", module, site.address, str(CLIENT_PORT), journal, *members]]
+        return [[*PYTHON, "-m", module, site.address, str(CLIENT_PORT), journal, *members]]
 
     def environment(self, site: Site) -> Mapping[str, str]:
-        return {"PYTHONPATH": os.pathsep.join(os.path.abspath(entry) for entry in sys.path)}
+        return child_variables()
 
     def ready(self, site: Site) -> bool:
         return self.role(site) != ""

@@ -16,8 +16,8 @@ from click.shell_completion import ShellComplete
 from splitbrain.bench.cli.commands import COMMANDS, EXAMPLES, cli
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.exit_codes import BAD_INPUT
-from splitbrain.bench.runtimes.processes.launch import search_path
 from splitbrain.bench.storage.run_directory import find_run, read_recorded
+from splitbrain.support.module_path import PATH_VARIABLE, child_variables
 
 PING = "from splitbrain.systems.ping_pong import system as {}\n"
 
@@ -207,7 +207,7 @@ def test_other_processes_import_the_given_file_and_not_one_of_its_name_in_the_wo
     for file in ("given/twice_a.py", "twice_a.py"):
         Path(file).write_text(PING.format("system"))
     catalogue.system(catalogue.canonical("given/twice_a.py"))
-    found = PathFinder.find_spec("twice_a", search_path().split(os.pathsep))
+    found = PathFinder.find_spec("twice_a", child_variables()[PATH_VARIABLE].split(os.pathsep))
     assert Path(found.origin) == Path("given/twice_a.py").absolute()
 
 

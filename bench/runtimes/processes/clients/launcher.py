@@ -13,7 +13,6 @@ import os
 import pickle
 import socket
 import subprocess
-import sys
 import threading
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
@@ -25,9 +24,9 @@ from typing import Any, Final, NamedTuple, Protocol, TypeVar
 import cloudpickle  # type: ignore[import-untyped]
 
 from splitbrain.errors import BenchError, ContractError
+from splitbrain.support.module_path import PYTHON, child_variables
 from splitbrain.systems.database import Site
 
-from ..launch import search_path
 from . import worker
 from .pipe import MessagePipe
 from .session import SHARES_MEMORY_ADVICE, Session
@@ -100,11 +99,11 @@ class _Child:
         with child_control, child_descriptors:
             inherited = [child_control.fileno(), child_descriptors.fileno()]
             self._process = subprocess.Popen(
-                [sys.executable, "-P", "-u", "-c", program, *map(str, inherited)],
+                [*PYTHON, "-u", "-c", program, *map(str, inherited)],
                 stdin=subprocess.DEVNULL,
                 pass_fds=inherited,
                 start_new_session=True,
-                env={**os.environ, **variables, "PYTHONPATH": search_path()},
+                env={**os.environ, **variables, **child_variables()},
             )
 
     def line(self, end: socket.socket) -> MessagePipe:

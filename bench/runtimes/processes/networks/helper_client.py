@@ -4,14 +4,14 @@ import os
 import pickle
 import socket
 import subprocess
-import sys
 import threading
 from collections.abc import Callable, Sequence
 from typing import Any
 
 from splitbrain.errors import BenchError, UsageError
+from splitbrain.support.module_path import PYTHON, child_variables
 
-from ..launch import RESPONSE_TIMEOUT_SECONDS, search_path
+from ..launch import RESPONSE_TIMEOUT_SECONDS
 from .channel import MAX_READ_BYTES
 
 
@@ -31,12 +31,12 @@ class NetworkHelper:
         self._control.settimeout(RESPONSE_TIMEOUT_SECONDS)
         with child_end:
             self.process = subprocess.Popen(
-                [*prefix, sys.executable, "-m", module, str(child_end.fileno())],
+                [*prefix, *PYTHON, "-m", module, str(child_end.fileno())],
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.DEVNULL,
                 pass_fds=[child_end.fileno()],
                 process_group=0,
-                env={**os.environ, "PYTHONPATH": search_path()},
+                env={**os.environ, **child_variables()},
             )
 
         own(self.process.pid)  # Registers the process for cleanup.

@@ -15,8 +15,8 @@ from splitbrain.bench.campaign.execution.loop import run_jobs
 from splitbrain.bench.campaign.execution.pool import Limits, Pool
 from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.bench.definition.test import Test
-from splitbrain.bench.runtimes.processes.launch import search_path
 from splitbrain.bench.runtimes.processes.throttling import process_tree
+from splitbrain.support.module_path import child_variables
 
 pytestmark = pytest.mark.real_time
 
@@ -108,7 +108,7 @@ with pool.Pool(2, forking=contextlib.nullcontext) as workers:
 @pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="workers are forked on Linux only")
 def test_a_forked_worker_that_ends_costs_its_own_test_only() -> None:
-    variables = {**os.environ, "PYTHONHASHSEED": "0", "PYTHONPATH": search_path()}
+    variables = {**os.environ, "PYTHONHASHSEED": "0", **child_variables()}
     done = subprocess.run([sys.executable, "-c", FORKING], env=variables, capture_output=True, text=True, check=True)
     first, *lines = done.stdout.splitlines()
     rows = sorted(line.split(" ", 2) for line in lines)
