@@ -12,9 +12,10 @@ Each name is loaded when it is first used.
 """
 
 # ruff: noqa: E402 (a project's files could replace the modules that are imported before the hook is installed)
-from .support import module_path as _module_path
+from .support import module_path
 
-_module_path.install()
+module_path.initialize()
+del module_path
 
 from importlib import import_module
 from typing import TYPE_CHECKING

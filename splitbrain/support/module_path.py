@@ -27,7 +27,7 @@ _UNUSED_STANDARD_MODULES = {
 }
 STANDARD_MODULES = sys.stdlib_module_names - _UNUSED_STANDARD_MODULES
 DEPENDENCIES = {
-    *("click", "cloudpickle", "coverage", "dateutil", "elftools", "greenlet", "h11", "iced_x86", "jinja2"),
+    *("click", "cloudpickle", "coverage", "dateutil", "elftools", "greenlet", "h11", "jinja2"),
     *("markupsafe", "msgspec", "networkx", "numpy", "pandas", "pygments", "rich", "sqlglot", "tblib", "yaml"),
 }
 """Database drivers are not reserved, because a project may be the driver, or declare its store in `redis.py`."""
@@ -37,16 +37,24 @@ _OWN_FOLDER = os.path.abspath(os.path.join(__file__, "..", "..", ".."))
 _inherited_folders: list[str] = []
 
 
-def install() -> None:
-    """Add the import hook. In a child process, also restore the parent's search path."""
-    position = sys.meta_path.index(PathFinder) if PathFinder in sys.meta_path else 0
-    sys.meta_path.insert(position, _ReservedNameFinder())
+def initialize() -> None:
+    """Restore the parent's search path in a child process, and add the import hook if it is needed."""
     if inherited := os.environ.pop(PATH_VARIABLE, ""):
         _inherited_folders[:] = inherited.split(os.pathsep)
         sys.path[:] = dict.fromkeys([*_inherited_folders, *sys.path])
         # The user's programs that this process starts may need the omitted folders.
         startup_folders = filter(None, os.environ.get("PYTHONPATH", "").split(os.pathsep))
         os.environ["PYTHONPATH"] = os.pathsep.join(dict.fromkeys([*startup_folders, *_inherited_folders]))
+    # A hook adds a clock read to each import, which would change the stored runs of a simulated Python server.
+    if any(hidden_modules(folder).keys() - sys.modules.keys() for folder in sys.path if isinstance(folder, str)):
+        add_import_hook()
+
+
+def add_import_hook() -> None:
+    """Protect the reserved names from now on. This is idempotent."""
+    if not any(isinstance(finder, _ReservedNameFinder) for finder in sys.meta_path):
+        position = sys.meta_path.index(PathFinder) if PathFinder in sys.meta_path else 0
+        sys.meta_path.insert(position, _ReservedNameFinder())
 
 
 def is_child_process() -> bool:
@@ -55,11 +63,13 @@ def is_child_process() -> bool:
 
 def prepend_import_path(*folders: str) -> None:
     """Search these project folders first, except for reserved names."""
+    add_import_hook()
     sys.path[:0] = folders
 
 
 def add_project_folder(folder: str, *, last: bool = False) -> None:
     """Search a folder, unless it is already searched. "" is the working directory."""
+    add_import_hook()
     if folder not in sys.path and os.path.abspath(folder) not in _inherited_folders:
         sys.path.insert(len(sys.path) if last else 0, folder)
 

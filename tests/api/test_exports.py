@@ -150,6 +150,7 @@ def test_type_checkers_see_the_same_names() -> None:
     assert sorted(name for name in seen if name is not None) == NAMES
 
 
-def test_importing_splitbrain_loads_nothing_else() -> None:
+def test_importing_splitbrain_loads_only_its_import_hook() -> None:
     code = "import sys, splitbrain; print([name for name in sys.modules if name.startswith('splitbrain.')])"
-    assert subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout == "[]\n"
+    loaded = subprocess.check_output([sys.executable, "-c", code], text=True)
+    assert loaded == "['splitbrain.support', 'splitbrain.support.module_path']\n"

@@ -140,6 +140,10 @@ def test_an_application_that_imports_splitbrain_keeps_its_modules() -> None:
     python("-c 'import splitbrain; from secrets import IS_OWN'")
 
 
+def test_a_server_that_imports_splitbrain_gets_no_needless_hook() -> None:
+    python("-c 'import sys; before = [*sys.meta_path]; import splitbrain; assert sys.meta_path == before'")
+
+
 def test_a_dependency_may_be_installed_in_any_folder() -> None:
     Path("target/click-9.0.dist-info").mkdir(parents=True)
     Path("target/click.py").write_text("raise SystemExit(9)")

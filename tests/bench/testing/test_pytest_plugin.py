@@ -145,6 +145,7 @@ def test_the_unused_plugin_imports_nothing(pytester: pytest.Pytester) -> None:
             ours = {name for name in sys.modules if name.startswith("splitbrain")}
             wanted = {"splitbrain.errors", "splitbrain.bench.testing.pytest_plugin", "splitbrain.bench.testing.seeds"}
             wanted |= {"splitbrain.compat", "splitbrain.compat.module_aliases"}  # for the former entry point
+            wanted |= {"splitbrain.support", "splitbrain.support.module_path"}
             assert ours == {"splitbrain", "splitbrain.bench", "splitbrain.bench.testing", *wanted}
         """
     )
