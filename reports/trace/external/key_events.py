@@ -25,6 +25,7 @@ from splitbrain.nemesis.family import BLOCKING, KILLS, OPERATIONS
 from ...events.schema import CONTEXT, ESSENTIAL, IMPORTANT, RELEVANT, KeyEventReason
 from ...formatting.fault_spans import active
 from ...model.record import Crash, Finding
+from ...traffic.transfer import Transfer
 from ..focus import expected_writes
 from . import refs
 from .faults import InjectedFault
@@ -194,14 +195,27 @@ def _before_crash(observed: ExternalTimeline, crash: Crash) -> Selected:
 
 
 def _before_assertion(observed: ExternalTimeline, broken: Finding) -> Selected:
-    for line in broken.events:
-        yield refs.report(line), KeyEventReason("violates the invariant", ESSENTIAL)
     for fault in observed.effective_faults(broken.time)[-2:]:
         yield fault.ref, KeyEventReason("last fault", IMPORTANT)
+    if broken.events:
+        for line in broken.events:
+            yield refs.report(line), KeyEventReason("violates the invariant", ESSENTIAL)
+            yield from _last_peer_messages(observed, line.server, line.time)
+        return
     reported = [line for line in observed.servers.events if line.server == broken.node and line.time <= broken.time]
     for line in reported[-3:]:
         yield refs.report(line), KeyEventReason("last event of the server", IMPORTANT)
     yield from _last_requests(observed, broken.node, broken.time)
+
+
+def _last_peer_messages(observed: ExternalTimeline, server: str, until: int) -> Selected:
+    def is_from_peer(message: object) -> bool:
+        return isinstance(message, Transfer) and message.dst == server and message.src in observed.servers.names
+
+    deliveries = (ref for ref in observed.network.refs() if ref.stage == "deliver" and 0 <= ref.time <= until)
+    received = sorted((ref for ref in deliveries if is_from_peer(ref.subject)), key=lambda ref: ref.time)
+    for ref in received[-2:]:
+        yield ref, KeyEventReason("last message from a peer", RELEVANT)
 
 
 def _last_requests(observed: ExternalTimeline, server: str, until: int, since: int = 0) -> Selected:

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 from traced import needs_tracer
 
+from splitbrain import UsageError
 from splitbrain.bench.cli.new import command as new
 from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.kits.dslabs import detect
@@ -83,6 +84,23 @@ def test_files_follow_the_layout(tmp_path: Path, root: str, store: str, paxos: s
     assert declarations == {Path(root, "splitbrain_dslabs.py"), Path(root, "splitbrain_paxos.py")}
 
 
+def test_labs_with_empty_handlers_are_left_out(tmp_path: Path) -> None:
+    shutil.copytree(STAND_IN, tmp_path, dirs_exist_ok=True)
+    stub = "void handleRequest(Request m, Address from) {\n  // reply(m);\n  /* later */ }\n"
+    next(tmp_path.rglob("PBServer.java")).write_text(stub + "void handleOwn(Own m, Address from) { reply(m); }")
+    next(tmp_path.rglob("ShardStoreServer.java")).write_text(stub)
+    installation = detect(tmp_path)
+    assert installation.notes == [
+        "splitbrain_sharded.py: the message handlers in ShardStoreServer.java are still empty"
+    ]
+    assert Path("splitbrain_sharded.py") not in installation.files
+
+    for server in tmp_path.rglob("P*Server.java"):
+        server.write_text(stub)
+    with pytest.raises(UsageError, match="no lab to test yet"):
+        detect(tmp_path)
+
+
 def test_the_host_is_listed_as_one_folder(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     install(tmp_path)
     assert re.search(r": labs/all/src/splitbrain/ \(\d+ files\), splitbrain_dslabs.py, ", capsys.readouterr().out)
@@ -114,6 +132,8 @@ class TestRuns:
         done = run_lab(project, lab, "--servers 2 --faults faults.json")
         assert done.returncode == 0, done.stdout
         assert bool(re.search(r"\d\d of \d+ log entries compared", done.stdout)) == (lab == "paxos")
+        roles = json.loads((project / "runs/latest/servers.json").read_text())["roles"]
+        assert sorted(span["role"] for span in roles) == (["follower", "leader"] if lab == "primary_backup" else [])
 
     @pytest.mark.long
     @pytest.mark.parametrize(

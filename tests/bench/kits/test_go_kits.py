@@ -139,6 +139,14 @@ class TestRuns:
         done = solution.run(lab, [RESETS, POWER_FAILURE] if lab == "raft" else [RESETS])
         assert done.returncode == 0, done.stdout
 
+    @pytest.mark.long
+    def test_the_view_server_reports_the_primary(self, tmp_path: Path) -> None:
+        solution = Solution(tmp_path, "unixrpc")
+        solution.build("primary_backup")
+        assert solution.run("primary_backup", []).returncode == 0
+        roles = json.loads((tmp_path / "runs/latest/servers.json").read_text())["roles"]
+        assert sorted(span["role"] for span in roles) == ["follower", "follower", "leader"]
+
     @pytest.mark.long_except("unixrpc-primary_backup-forgets attempts-faults2")
     @pytest.mark.sample
     @pytest.mark.parametrize(

@@ -16,14 +16,19 @@ from splitbrain.bench.kits.unixrpc import detect
 
 SOURCE = (Path(__file__).with_name("stand_ins") / "go/paxos_library/paxos/paxos.go").read_text()
 STATUS_RETURNS_BOOL = {"Decided Fate = 0, 1": "Decided = false, true", "(Fate,": "(bool,", "Decided": "yes"}
+HARMLESS_DISAGREEMENT = {
+    "return Decided, value": 'return Decided, strings.Replace(value.(string), "via", fmt.Sprint(px.me), 1)',
+    '"sync"': '"strings"; "sync"',
+}
+"""Each peer alters a part of the value that the service ignores, so only the invariant fails."""
 SKELETON = """package kvpaxos
 import "paxos"
 func (kv *KVPaxos) Get(args *GetArgs, reply *GetReply) error { return nil }
 """
-PARTITION = {"family": "partition", "shape": "isolate", "on": "n1", "at": "200ms", "lasts": "2s"}
+PARTITION = {"family": "partition", "shape": "isolate", "on": "n1", "at": "1s", "lasts": "1500ms"}
 RUN = "run splitbrain_paxos_library.py --seed 1 -j 1"
 WITH_PARTITION = f"{RUN} --time 3s --faults faults.json"
-CONFLICT = r"log-agreement broken: index (\d+) has two commands: `.+?` on (n\d), then `.+?` on (n\d)"
+CONFLICT = r"log-agreement broken.*: index (\d+) has two commands: `.+?` on (n\d), then `.+?` on (n\d)"
 
 needs_go = pytest.mark.skipif(not shutil.which("go"), reason="needs Go")
 
@@ -42,10 +47,6 @@ def build(project: Path, edits: dict[str, str], root: str = "src") -> None:
     write(project, {f"{root}/paxos/paxos.go": source, "faults.json": json.dumps([PARTITION])})
     assert new.callback(project, "unixrpc") == 0
     subprocess.run(detect(project).commands[0], shell=True, cwd=project, check=True)
-
-
-def planted(bug: str) -> dict[str, str]:
-    return {'Bug = ""': f'Bug = "{bug}"'}
 
 
 def splitbrain(project: Path, arguments: str, exit_code: int) -> str:
@@ -99,22 +100,34 @@ class TestRuns:
 
     @pytest.mark.long
     def test_a_conflict_is_shrunk_explained_and_replayed(self, tmp_path: Path) -> None:
-        build(tmp_path, planted("ignores accepted values"))
+        build(tmp_path, HARMLESS_DISAGREEMENT)
         assert re.search(CONFLICT, splitbrain(tmp_path, WITH_PARTITION, 1))
         explanation = splitbrain(tmp_path, "explain", 0)
         index, *servers = re.search(CONFLICT, explanation).groups()
         for server in servers:
             assert re.search(rf"{server} .*committed index {index}:", explanation)
+            assert re.search(rf"n\d → {server} +Paxos.Receive", explanation)
         assert re.search(CONFLICT, splitbrain(tmp_path, "replay runs/latest", 1))
 
     @pytest.mark.long
+    def test_a_conflict_that_no_client_sees_ends_the_faults_unless_it_is_ignored(self, tmp_path: Path) -> None:
+        build(tmp_path, HARMLESS_DISAGREEMENT)
+        run = f"{WITH_PARTITION} --no-shrink --heal-on-violation"
+        history = tmp_path / "runs/latest/history.jsonl"
+        assert "ignored: invariant log-agreement" in splitbrain(tmp_path, f"{run} --fail-on linearizable", 0)
+        assert "(rejecting)" in history.read_text()
+        assert re.search(CONFLICT, splitbrain(tmp_path, run, 1))
+        assert "(rejecting)" not in history.read_text()
+
+    @pytest.mark.long
     def test_a_value_from_another_instance_fails(self, tmp_path: Path) -> None:
-        build(tmp_path, {"Load(instance)": "Load(0)"})
+        build(tmp_path, {"Load(instance)": "Load(instance / 2)"})
         assert "no peer proposed for instance 1" in splitbrain(tmp_path, f"{RUN} --faults none --no-shrink", 1)
 
     @pytest.mark.long
-    def test_search_finds_a_broken_promise(self, tmp_path: Path) -> None:
-        build(tmp_path, planted("breaks promises"))
+    @pytest.mark.parametrize("bug", ["breaks promises", "ignores accepted values"])
+    def test_search_finds_a_planted_bug(self, tmp_path: Path, bug: str) -> None:
+        build(tmp_path, {'Bug = ""': f'Bug = "{bug}"'})
         assert re.search(CONFLICT, splitbrain(tmp_path, f"{RUN} --seeds 20 --until-failure --no-shrink", 1))
 
     @pytest.mark.long
