@@ -75,7 +75,7 @@ def _finding(report: _Report, origin: int) -> Finding:
         lines += [f"  {frame}" + (f" ({others[frame]} times)" if others[frame] > 1 else "") for frame in rarest]
     return Finding(
         monitor=HANDLERS_RETURN,
-        sentence=f"a call of {call.method} on {report.server} did not return, even {GRACE_SECONDS} s after the workload",
+        sentence=f"{call.method} on {report.server} did not return, even {GRACE_SECONDS} s after the workload",
         node=report.server,
         time=max(0, report.time - origin),
         reason=HANDLERS_RETURN,
