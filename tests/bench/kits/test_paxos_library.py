@@ -101,13 +101,15 @@ class TestRuns:
     @pytest.mark.long
     def test_a_conflict_is_shrunk_explained_and_replayed(self, tmp_path: Path) -> None:
         build(tmp_path, HARMLESS_DISAGREEMENT)
-        assert re.search(CONFLICT, splitbrain(tmp_path, WITH_PARTITION, 1))
-        explanation = splitbrain(tmp_path, "explain", 0)
+        assert re.search(CONFLICT, splitbrain(tmp_path, f"{WITH_PARTITION} --no-shrink", 1))
+        assert "has two commands" in (tmp_path / "runs/latest/report.html").read_text()
+        explanation = splitbrain(tmp_path, "explain", 1)
         index, *servers = re.search(CONFLICT, explanation).groups()
         for server in servers:
             assert re.search(rf"{server} .*committed index {index}:", explanation)
             assert re.search(rf"n\d → {server} +Paxos.Receive", explanation)
-        assert re.search(CONFLICT, splitbrain(tmp_path, "replay runs/latest", 1))
+        splitbrain(tmp_path, "shrink runs/latest", 1)
+        assert re.search(CONFLICT, splitbrain(tmp_path, "replay runs/latest/smallest", 1))
 
     @pytest.mark.long
     def test_a_conflict_that_no_client_sees_ends_the_faults_unless_it_is_ignored(self, tmp_path: Path) -> None:
