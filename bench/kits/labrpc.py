@@ -105,11 +105,7 @@ def _library(go: GoProject, package: str) -> list[Lab]:
     if reason := go.empty_method(package, "Raft", "Snapshot"):
         unfinished["snapshots"] = reason
     notes = [f"{part} in raft_library: {reason}" for part, reason in unfinished.items()]
-
-    # Until 2020, each student designed an interface for snapshots.
-    parameters = ", ".join(methods["Snapshot"].parameters) if "Snapshot" in methods else ""
-    has_standard_method = re.fullmatch(r"\w+\s+int, \w+\s*\[\]byte", parameters) and not methods["Snapshot"].results
-    has_interface = has_standard_method and "SnapshotValid" in go.source(package) + go.source("raftapi")
+    has_interface = _has_snapshot_interface(go, package)
     if not has_interface:
         notes.append("snapshots in raft_library: they need the Snapshot method of the handouts since 2021")
     lab = Lab(
@@ -122,6 +118,14 @@ def _library(go: GoProject, package: str) -> list[Lab]:
         notes=notes,
     )
     return [lab]
+
+
+def _has_snapshot_interface(go: GoProject, package: str) -> bool:
+    """Whether the library has that of the handouts since 2021. Before, each student designed their own."""
+    method = go.methods(package, "Raft").get("Snapshot")
+    if method is None or method.results or "SnapshotValid" not in go.source(package) + go.source("raftapi"):
+        return False
+    return bool(re.fullmatch(r"\w+\s+int, \w+\s*\[\]byte", ", ".join(method.parameters)))
 
 
 def _has_conditional_install(go: GoProject, package: str) -> bool:

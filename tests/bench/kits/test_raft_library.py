@@ -47,6 +47,10 @@ CORRECT_LIBRARIES = {
     "invalid no-op": NO_OP | {"CommandValid: true": "CommandValid: rf.entry(applied).Command != nil"},
     "notification": {SEND: f"applyCh <- ApplyMsg{{CommandIndex: applied}}; {SEND}"},
     "snapshot after restart": {START_APPLIER: "go rf.applyAfter(0, applyCh)"},
+    "index from the snapshot": {
+        "&rf.snapshotIndex, ": "",
+        "rf.persister.ReadSnapshot()": "rf.persister.ReadSnapshot(); Decode(rf.snapshot, []any{&rf.snapshotIndex})",
+    },
     "stale snapshot": {
         SEND: f"""{SEND}
             if applied%7 == 0 && rf.snapshotIndex > 0 && rewound < applied {{ rewound, applied = applied, 0 }}""",
@@ -92,7 +96,7 @@ def copy_stand_in(project: Path, edits: Edits) -> Path:
     source = project / "src"
     shutil.copytree(STAND_INS / "replicated", source)
     shutil.copytree(STAND_INS / "common/labrpc", source / "labrpc")
-    (source / "go.mod").write_text("module course\n\ngo 1.15\n")
+    (source / "go.mod").write_text("module course\n\ngo 1.19\n")
     for old, text in edits.items():
         files = [file for file in source.rglob("*.go") if old in file.read_text()]
         assert files, old

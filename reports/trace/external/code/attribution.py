@@ -139,7 +139,7 @@ class Attribution:
                 return self._startup(servers, fault.start, ref.time)
             case Crash() as crash:
                 return self._last_lines(crash.node or crash.server, ref.time)
-            case Finding(is_check=False) as finding:
+            case Finding(is_check=False, stack=()) as finding:  # A blocked call has not run the last lines.
                 return self._last_lines(finding.node, ref.time)
         return None
 

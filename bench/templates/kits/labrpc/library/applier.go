@@ -1,6 +1,8 @@
 package main
 
 import (
+	"bytes"
+	"encoding/gob"
 	"encoding/json"
 	"log"
 	"reflect"
@@ -100,8 +102,7 @@ func (a *applier) apply(index int, command interface{}) {
 		a.store.publish(request, a.state.execute(request))
 	}
 	if takesSnapshots() && len(a.raftState()) >= *host.MaxRaftState {
-		snapshot, _ := json.Marshal(a.state)
-		a.awaitPeer().(snapshotter).Snapshot(index, snapshot)
+		a.awaitPeer().(snapshotter).Snapshot(index, encodeSnapshot(a.state))
 	}
 }
 
@@ -143,10 +144,18 @@ func (a *applier) awaitPeer() peer {
 
 func takesSnapshots() bool { return *host.MaxRaftState > 0 }
 
-func decodeSnapshot(data []byte) (state, bool) {
-	decoded := newState()
-	err := json.Unmarshal(data, &decoded)
-	return decoded, err == nil
+// encodeSnapshot starts with the index in gob, as the course's Raft tests do. Some libraries read it after a restart.
+func encodeSnapshot(current state) []byte {
+	var data bytes.Buffer
+	gob.NewEncoder(&data).Encode(current.Index)
+	json.NewEncoder(&data).Encode(current)
+	return data.Bytes()
+}
+
+func decodeSnapshot(snapshot []byte) (state, bool) {
+	data, decoded := bytes.NewReader(snapshot), newState()
+	ok := gob.NewDecoder(data).Decode(&decoded.Index) == nil && json.NewDecoder(data).Decode(&decoded) == nil
+	return decoded, ok
 }
 
 // convert copies the fields that the library's ApplyMsg has. Until 2017, these were Index, Command and UseSnapshot.
