@@ -81,7 +81,7 @@ def _conversation(network: Network, messages: Sequence[Transfer], min_count: int
     for message in messages:
         by_sender[message.src][network.pattern(message)].append(message)
 
-    conversation = []
+    conversation: Conversation = []
     for by_pattern in by_sender.values():
         groups = [Repeated(pattern, similar) for pattern, similar in by_pattern.items()]
         groups.sort(key=lambda group: -len(group.messages))

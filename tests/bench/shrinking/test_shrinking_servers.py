@@ -106,7 +106,9 @@ def test_a_run_stopped_at_its_first_symptom_has_the_same_signature(variant: str)
     options = {"schedule": FAULTS, "world": "simulated", "seed": 1, "time": "2s", "rate": 20, "clients": 1}
     whole, stopped = (run(f"variants:{variant}", stop_on_violation=stops, **options) for stops in (False, True))
     assert cause(stopped) == cause(whole)
-    assert (stopped.record.ended_at < whole.record.ended_at) == (variant != "plain")
+    assert ("stopped at the first violation" in stopped.record.sentence) == (variant != "plain")
+    # A stalled server ends the whole run at the same time.
+    assert (stopped.record.ended_at < whole.record.ended_at) == (variant == "brittle")
 
 
 def test_a_kill_does_not_get_longer_by_the_start_of_its_server() -> None:

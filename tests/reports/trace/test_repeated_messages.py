@@ -1,7 +1,9 @@
 """The rows and counts of the messages that repeat while a client of external servers is stuck."""
 
+from msgspec.structs import replace
 from samples.handmade import MS, build, record
 
+from splitbrain import History, Invocation
 from splitbrain.reports.events.rows import row_of
 from splitbrain.reports.model.checked_run import CheckedRun
 from splitbrain.reports.model.server_record import ServerRecord
@@ -26,6 +28,8 @@ def calls(caller: str, callee: str, *texts: str, times: range = range(100, 200, 
 def rows(*transfers: Transfer) -> list[str]:
     """c0 waits from 100 ms, and is served again at 300 ms."""
     history = build([(0, "read", None, None, "fail", 100, 290), (0, "read", None, None, "ok", 300, 310)])
+    named = (replace(event, node="c0") if isinstance(event, Invocation) else event for event in history.events())
+    history = History.from_events(named)
     liveness = {"promised": True, "met": False, "sentence": "", "since": 100 * MS}
     servers = ServerRecord(names=("n1", "n2", "n3", "n4"), asked={}, roles=(), logs=())
     run = CheckedRun(record(findings=(), ended_at=500 * MS, liveness=liveness), history, [], servers)
