@@ -18,6 +18,8 @@ HOST: Final = (
     "labrpc/leadership.go",
     "labrpc/rate_limiter.go",
     "labrpc/server.go",
+    "labrpc/stacks.go",
+    "labrpc/watchdog.go",
 )
 END: Final = {"labrpc/splitbrain.go": "labrpc/end.go"}
 ANNOTATIONS: Final = {
@@ -115,7 +117,7 @@ def _library(go: GoProject, package: str) -> list[Lab]:
         "labrpc/raft_library.py",
         settings={"unfinished": list(unfinished), "threshold": WITH_SNAPSHOTS["threshold"] if has_interface else None},
         values={"raft_package": package, "has_conditional_install": str(_has_conditional_install(go, package)).lower()},
-        sources=("labrpc/library/applier.go", "labrpc/library/store.go"),
+        sources=("go/state.go", "labrpc/library/applier.go", "labrpc/library/store.go"),
         unwritten=go.empty_method(package, "Raft", "Start"),
         notes=notes,
     )
