@@ -153,21 +153,14 @@ LAB_WRITES: Final = (1, 1, 1, 8)
 """The writes of a step. After many, the absent server may need a snapshot."""
 LAB_REQUEST_PACKETS: Final = 16
 """The most packets before a leader leaves. All clients are served after about ten, and then keep believing in it."""
-LAB_ELECTION_PACKETS: Final = (1, 2, 3, 5, 6, 8)
-"""The packets after which a new leader leaves. The first elects it, and each heartbeat or log repair takes two."""
-LAB_INTERRUPTED_LEADERS: Final = (0, 1, 2, 2, 3)
-LAB_STRANDED: Final = (0, 1)
-"""The number of leaders that leave before clients are served again, and the new writes as each leaves."""
-LAB_FOLLOWER_LEAVES, LAB_KEEPS_CLIENTS, LAB_MESSAGE_FAULT_SHARE = 0.3, 0.7, 0.4
-"""The probabilities of these `Scene` fields in a round. Clients that reach each new leader keep all logs alike."""
-LAB_RESTARTED: Final[tuple[dict[Restarted, int], ...]] = (
-    {"nobody": 1},
-    {"nobody": 2, "survivor": 1, "absent": 1, "all": 3},
-)
-"""Weights for which server restarts. Each round picks one set, because a restart also erases damage in memory.
-
-If all restart just after an election, the old leader competes for a term that already has a winner.
-"""
+LAB_BRIEF_LEADERSHIP, LAB_LONG_LEADERSHIP = (0, 2), (3, 10)
+"""The ranges of packets from an election until its winner leaves. Each heartbeat or log repair takes two."""
+LAB_BRIEF_LEADERS, LAB_STRANDED = (1, 1, 1, 2), (1, 2)
+"""The number of leaders in a row that leave at once, and the new writes that each gets."""
+LAB_MESSAGE_FAULT_SHARE: Final = 0.6
+"""The probability of each message fault, in the steps that may have them."""
+LAB_RESTARTED: Final[dict[Restarted, int]] = {"survivor": 1, "absent": 1, "all": 6}
+"""Weights for which server restarts. A lab's servers start quickly, and a restart of all tests the most."""
 
 # Churn runs of nodes and services (bench/search/churn/node_planning.py, sizes.py)
 
@@ -309,6 +302,8 @@ LAB_MESSAGE_FAULTS: Final[dict[MessageFault, MessageFaultSettings]] = {
     "delay": MessageFaultSettings("links.hold", "servers", 0.3, 0),
 }
 """Clients retry requests that were applied, and calls overtake those on held connections."""
+LAB_REQUESTS_NS: Final = 300 * MILLISECOND
+"""The longest wait for the packets of concurrent requests. Many solutions replicate only with their next heartbeat."""
 LAB_READ_EVERY: Final = 3
 """One in this many concurrent requests is a read."""
 

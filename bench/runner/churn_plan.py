@@ -45,8 +45,13 @@ class ChurnPlan(PlanKind):
 
     def steering(self, test: Test, system: System, workload: Workload, calls: Calls, plan: Plan) -> Steering:
         groups = deploy(system, test).groups
-        if system.fault_model.traced:
-            controller_class = LabChurnController if system.lab else ChurnController
+        controller_class: type[ChurnController]
+        contacts: Sequence[str]
+        if system.lab:  # Each client remembers a leader of its own.
+            controller_class = LabChurnController
+            contacts = [f"c{thread}" for thread in range(test.clients)]
+        elif system.fault_model.traced:
+            controller_class = ChurnController
             contacts = contacts_of(test, system)  # the server of each client thread
         else:  # Any server may respond, even if there are more servers than clients.
             controller_class = NodeChurnController

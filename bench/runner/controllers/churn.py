@@ -184,12 +184,6 @@ class ChurnController(SteppedController):
             yield from self._until_served(self._requests.read, [server])
         yield from self._send_pending_reads()
 
-    def _complete(self, request: TargetedRequest) -> Attempt:
-        """Wait for the request. Sending one at a time reuses one client, which already knows the leader."""
-        yield Until(self._now + self._max_wait, lambda: request.is_over)
-        self._requests.drop_unsent()
-        return request.has_succeeded
-
     def _await_requests(self, pending: Sequence[TargetedRequest]) -> Steps:
         """Wait for the requests. If one fails, drop the unsent requests for the same server."""
         end = self._now + self._election_timeout

@@ -9,7 +9,8 @@ network steers it. For example, `Scene(writes=1, packets=3, message_faults=["los
 3. After three packets, the leader is cut off together with the clients, so their retries reach only its log.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 
 from splitbrain.nemesis import search_tuning
 from splitbrain.nemesis.plan import Plan
@@ -18,7 +19,7 @@ from splitbrain.systems.system import FaultModel
 
 from ...definition.test import Test
 from ...runtimes.actions import Undo
-from ..requests.churn import ChurnRequests
+from ..requests.churn import ChurnRequests, TargetedRequest
 from .churn import SIDE_FAULT_NS, Attempt, ChurnController
 from .interface import Until
 from .stepped import Steps
@@ -30,12 +31,10 @@ class LabChurnController(ChurnController):
     ) -> None:
         super().__init__(test, plan, model, groups, requests)
         self._max_wait = max(self._max_wait, test.timeout)  # A kit cannot know the solution's election timeout.
-        self._clients = [f"c{thread}" for thread in range(test.clients)]
+        self._failover = model.failover or search_tuning.MIN_ELECTION_NS
+        self._clients = requests.pending_reads.contacts  # Requests are addressed to clients, not to servers.
         self._side_faults: list[int] = []
         """The ids of the message faults, and of the partition that keeps clients from the majority."""
-        self._contact = requests.pending_reads.contacts[0]
-        """All requests are attributed to this server, because the one that responds is unknown."""
-        requests.route_to(self._contact)
 
     @property
     def reported_changes(self) -> tuple[()]:
@@ -45,45 +44,54 @@ class LabChurnController(ChurnController):
     # The requests
 
     def _read_and_write(self, scene: Scene) -> Attempt:
-        """Let all retries finish. Then one client reads all keys, which may differ at this leader, and writes."""
+        """Give retries time to finish. Then read all keys, which may differ at this leader, and write."""
         requests = self._requests
         self._end_side_faults()
-        yield Until(self._now + self._max_wait, lambda: not requests.in_flight)
-        for key in requests.pending_reads.reads:
-            if not (yield from self._complete(requests.read_key(self._contact, key, None))):
-                return False
+        yield Until(self._now + self._failover, lambda: not requests.in_flight)
         requests.skip_key()
-        for _ in range(scene.writes):
-            if not (yield from self._complete(requests.write(self._contact, None))):
+        reads = [partial(requests.read_key, key=key, timeout=None) for key in requests.pending_reads.reads]
+        writes = [partial(requests.write, timeout=None)] * scene.writes
+        for send in (*reads, *writes):
+            if not (yield from self._send_until_served(send)):
                 return False
-        self._longest_wait = max(self._longest_wait, self._now - self._changed_at)
         return True
+
+    def _send_until_served(self, send: Callable[[str], TargetedRequest]) -> Attempt:
+        """Use the first idle client. It may be stuck at an absent server, so add another after each failover time."""
+        deadline = self._now + self._max_wait
+        attempts = list[TargetedRequest]()
+
+        def is_served() -> bool:
+            return any(attempt.has_succeeded for attempt in attempts)
+
+        while not is_served() and self._now < deadline:
+            yield Until(deadline, lambda: bool(self._requests.idle_contacts))
+            attempts += map(send, self._requests.idle_contacts[:1])
+            yield Until(self._now + self._failover, is_served)
+        return is_served()
 
     def _start_requests(self) -> None:
         """Give each client a request. Most write, and the others read the latest write, perhaps at an old leader."""
-        for number in range(self._idle_clients):
-            if (number + len(self.changes)) % search_tuning.LAB_READ_EVERY == 0:
-                self._requests.read(self._contact, None)
+        for number, client in enumerate(self._requests.idle_contacts, len(self.changes)):
+            if number % search_tuning.LAB_READ_EVERY == 0:
+                self._requests.read(client, None)
             else:
-                self._start_write()
+                self._start_write(client)
 
     def _strand_writes(self, scene: Scene, departing: str) -> None:
         if scene.keeps_clients:
             links = f"{','.join(self._clients)} > {','.join(self._present)}"
             self._side_faults.append(self._inject(family="partition", on=links, reject=True, lasts=SIDE_FAULT_NS))
-        for _ in range(min(scene.stranded, self._idle_clients)):
-            self._start_write()
+        for client in self._requests.idle_contacts[: scene.stranded]:
+            self._start_write(client)
 
-    def _start_write(self) -> None:
+    def _start_write(self, client: str) -> None:
         self._requests.skip_key()
-        self._requests.write(self._contact, None)
+        self._requests.write(client, None)
 
     def _read_everywhere(self) -> Steps:
-        yield from self._read_and_write(Scene(writes=1))
-
-    @property
-    def _idle_clients(self) -> int:
-        return len(self._clients) - self._requests.in_flight
+        """Do nothing: clients cannot choose a server, and all keys were just read."""
+        yield from ()
 
     # The faults
 
@@ -92,7 +100,7 @@ class LabChurnController(ChurnController):
             yield from self._find_leader()
             self._start_message_faults(scene.message_faults)
             self._start_requests()
-            yield from self._await_packets(scene.packets, self._short_timeout)
+            yield from self._await_packets(scene.packets, search_tuning.LAB_REQUESTS_NS)
         else:
             self._start_message_faults(scene.message_faults)
             yield from self._count_in_election(scene.packets)

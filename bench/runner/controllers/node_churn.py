@@ -20,7 +20,7 @@ from splitbrain.systems.system import FaultModel
 
 from ...definition.test import Test
 from ...runtimes.actions import Arm, Undo
-from ..requests.churn import ChurnRequests
+from ..requests.churn import ChurnRequests, TargetedRequest
 from .churn import SIDE_FAULT_NS, Attempt, ChurnController
 from .interface import Until
 from .stepped import UNTIL_UNDONE, Steps
@@ -68,6 +68,12 @@ class NodeChurnController(ChurnController):
             if not (yield from self._complete(requests.write(self._contact, None))):
                 return False
         return True
+
+    def _complete(self, request: TargetedRequest) -> Attempt:
+        """Wait for the request. Sending one at a time reuses one client, which already knows the leader."""
+        yield Until(self._now + self._max_wait, lambda: request.is_over)
+        self._requests.drop_unsent()
+        return request.has_succeeded
 
     def _start_requests(self, scene: Scene) -> None:
         if scene.writes or not self._requests.in_flight:

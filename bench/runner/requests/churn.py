@@ -67,6 +67,12 @@ class ChurnRequests:
         """The number of requests that were invoked and have not completed."""
         return sum(not targeted.is_over for targeted in self._open.values())
 
+    @property
+    def idle_contacts(self) -> list[str]:
+        """The contact of each thread that has no request in flight."""
+        busy = {thread for thread, targeted in self._open.items() if not targeted.is_over}
+        return [contact for thread, contact in enumerate(self.pending_reads.contacts) if thread not in busy]
+
     def route_to(self, server: str) -> None:
         """For clients that choose a server themselves: attribute all further requests to this one."""
         self.pending_reads.contacts = [server] * len(self.pending_reads.contacts)
