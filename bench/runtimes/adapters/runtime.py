@@ -18,6 +18,8 @@ from signal import SIGABRT, SIGBUS
 from types import TracebackType
 from urllib.parse import quote
 
+import msgspec
+
 from splitbrain.errors import BenchError, UsageError
 from splitbrain.nemesis.cluster.primitives import FaultPrimitives, Requests
 from splitbrain.nemesis.injection.crash_point_selector import CrashPointSelector
@@ -37,11 +39,13 @@ from splitbrain.systems.stores.adapter import has_process_client, may_contact_an
 from ...definition.catalogue import STALE_READS, bundled
 from ..actions import (
     Action,
+    Arm,
     Completed,
     Crashed,
     FaultsOver,
     Healed,
     HostLost,
+    Inject,
     Invoke,
     PacketArrived,
     RuntimeEvent,
@@ -50,7 +54,7 @@ from ..actions import (
 from ..activity import Activity
 from ..assertions.collector import Collector
 from ..base import BaseRuntime
-from ..crash import CrashError, describe_exit_code, error_and_tail_of, origin_of_exit
+from ..crash import CrashError, describe_exit_code, origin_of_exit
 from ..kind import RuntimeConfig
 from ..processes.clients.client import Client
 from ..processes.facts import settings_and_limits
@@ -66,7 +70,7 @@ from .diagnostics import ServerDiagnostics
 from .fault_primitives import DatabaseSupervisor, PacketLinks
 from .final_checks import FinalChecks
 from .inbox import Inbox
-from .log_summary import last_log_lines
+from .log_summary import last_log_lines, log_tail
 from .named_faults import requested_families
 from .restarts import Restarts
 from .served_requests import ServedRequests
@@ -149,6 +153,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         self._round_trips = RoundTrips(self._names)  # Detects quorum reads that were impossibly fast.
 
         # Set up fault injection.
+        self._partitions_reject = bool(system.lab and system.lab.partitions_reject) and backend.simulator is not None
         self._timers = timers = Timers(clock)
         self._admin = AdminCalls(backend, self._servers)
         self._shutdowns = GracefulShutdowns(
@@ -254,6 +259,8 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
     def perform(self, action: Action) -> None:
         if isinstance(action, Invoke) and self._reads_own_server and self._is_healed:
             self._return_to_own_server(action)
+        if self._partitions_reject and isinstance(action, Inject | Arm) and action.fault.family == "partition":
+            action = type(action)(msgspec.structs.replace(action.fault, reject=True))
         super().perform(action)
         if isinstance(action, Invoke):
             self._inbox.record_invocation(self._clients[action.thread], action.op)
@@ -386,7 +393,20 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
     def findings(self) -> tuple[Finding, ...]:
         """Check the servers after the workload. If a check cannot finish, the run does not pass."""
         failed = self._run_checks(self._database.checks())
-        return (*failed, *self._final_checks.check_convergence(sorted(self._inbox.keys)))
+        return (*failed, *self._final_checks.check_convergence(sorted(self._inbox.keys)), *self._blocked_calls())
+
+    def _blocked_calls(self) -> tuple[Finding, ...]:
+        """Check for handlers that never return. A fault or a missing server would be a reason to block."""
+
+        def wait(seconds: float) -> None:
+            self._clock.sleep(seconds)
+            for server in self._servers.values():
+                server.read_assertions()
+
+        are_running = all(server.up and not server.blocked for server in self._servers.values())
+        if self._has_crashed or not (self._is_healed and are_running):
+            return ()
+        return self._assertions.blocked_calls.check(wait, self._clock.origin)
 
     def _run_checks(self, checks: Sequence[Check]) -> tuple[Finding, ...]:
         """Run the adapter's checks against a running server. Raises CrashError if a server crashes meanwhile."""
@@ -422,6 +442,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         log = (self._logs or self._workspace.path) / f"{quote(site.name, safe='')}.log"
         server = self._backend.server(site, log, self._assertions.deliver_from(site.name))
         server.upgrade_binaries = upgrade_binaries
+        server.lab = self._backend.config.system.lab
         return server
 
     def _new_client(self, name: str) -> Client:
@@ -446,12 +467,12 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
     def _watch(self, name: str) -> None:
         self._servers[name].watch(self._backend.caller(name), self._inbox.post, self._clock, self._role_poll_seconds)
 
-    def _set_role(self, name: str, role: str) -> None:
+    def _set_role(self, name_or_endpoint: str, role: str) -> None:
         """Adopt the role that a server has announced, unless the line was read after its kill."""
-        server = self._servers.get(name)
-        if server is not None and server.up:
-            server.role = role
-            self._inbox.post(server)
+        for server in self._servers.values():
+            if server.up and name_or_endpoint in (server.name, server.site.endpoint):
+                server.role = role
+                self._inbox.post(server)
 
     def _set_role_and_wake(self, name: str, role: str) -> None:
         """Quorum churn may be waiting for an election."""
@@ -493,7 +514,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             if server.unreachable and not server.lost:
                 self._report_lost_server(server, server.unreachable)
             if (code := server.crash_exit_code) is not None:
-                tail = error_and_tail_of(server.log, server.log_start_offset)
+                tail = log_tail(server)
                 diagnosis = "; ".join((tail, *self._backend.describe_unsupported_features({name: server})))
                 details = f", {describe_exit_code(code)}: {diagnosis}{self._diagnostics.job_advice(code)}"
                 origin = server.crash_origin()
@@ -516,7 +537,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         """Report a crash of a server that will restart anyway."""
         if not self._injector.is_damaged(server.name):
             origin = origin_of_exit(code, server.log, server.log_start_offset)
-            details = f", {describe_exit_code(code)}: {error_and_tail_of(server.log, server.log_start_offset)}"
+            details = f", {describe_exit_code(code)}: {log_tail(server)}"
             log = last_log_lines(server)
             self._events.append(Crashed(server.name, f"{server.name} {event}", details=details, origin=origin, log=log))
 
