@@ -159,7 +159,7 @@ LAB_BRIEF_LEADERS, LAB_STRANDED = (1, 1, 1, 2), (1, 2)
 """The number of leaders in a row that leave at once, and the new writes that each gets."""
 LAB_MESSAGE_FAULT_SHARE: Final = 0.6
 """The probability of each message fault, in the steps that may have them."""
-LAB_RESTARTED: Final[dict[Restarted, int]] = {"survivor": 1, "absent": 1, "all": 6}
+LAB_RESTARTED: Final[dict[Restarted, int]] = {"survivor": 1, "all": 3}
 """Weights for which server restarts. A lab's servers start quickly, and a restart of all tests the most."""
 
 # Churn runs of nodes and services (bench/search/churn/node_planning.py, sizes.py)

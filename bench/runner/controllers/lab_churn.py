@@ -105,6 +105,7 @@ class LabChurnController(ChurnController):
             self._start_message_faults(scene.message_faults)
             yield from self._count_in_election(scene.packets)
         self._end_side_faults()
+        yield from self._sleep(search_tuning.INSTANT_NS)  # Held messages must arrive before their link is cut.
         self._change_majority(scene)
 
     def _count_in_election(self, packets: int) -> Steps:

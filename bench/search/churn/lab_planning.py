@@ -44,7 +44,8 @@ class _Rounds:
     def interrupted_election(self) -> Iterator[Scene]:
         """Voters restart just after an election. Its winner leaves, so another server may run for the same term."""
         yield self._with_message_faults(self._served())
-        yield self._served()
+        # The returning server restarts, or its running election timer would often use up the next term.
+        yield replace(self._served(), restarts="absent" if "kill" in self._families else "nobody")
         yield self._with_restart(self._elected(search_tuning.LAB_BRIEF_LEADERSHIP))
 
     def diverging_logs(self) -> Iterator[Scene]:
