@@ -41,12 +41,14 @@ def repeated_messages(observed: ExternalTimeline, stuck: Operation) -> dict[Ref,
     """Return an example of each frequent message during the wait that began with `stuck`, and its count."""
     with_client, between_servers = [], []
     for nodes, messages in _messages_by_pair(observed, stuck).items():
-        if stuck.node in nodes:  # Even a single request matters, because it may never have got a response.
+        if stuck.node in nodes:
             with_client.append(_conversation(observed.network, messages, min_count=1))
         elif nodes.issubset(observed.servers.names):
             readable = list(filter(observed.network.is_readable, messages))
             between_servers.append(_conversation(observed.network, readable, MIN_REPEATS))
 
+    # A single request may never have got a response. Beside retries, it is more likely a greeting.
+    with_client = [conversation for conversation in with_client if len(conversation[0].messages) > 1] or with_client
     distinct = _distinct(with_client)
     similar = [conversation for conversation in with_client if conversation not in distinct]
     shown = (distinct + similar)[:MAX_CLIENT_PAIRS] + _distinct(between_servers)[:MAX_SERVER_PAIRS]

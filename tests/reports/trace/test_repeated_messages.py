@@ -46,6 +46,11 @@ def test_a_single_request_without_a_response_is_shown() -> None:
     assert rows(*calls("c0", "n1", "read", times=range(100, 101))) == ["c0 → n1: read"]
 
 
+def test_a_greeting_is_omitted_beside_retries() -> None:
+    greeting = calls("c0", "n2", "hello", times=range(100, 101))
+    assert rows(*greeting, *calls("c0", "n1", "read")) == ["c0 → n1: read ×10"]
+
+
 def test_a_livelock_is_not_crowded_out_by_heartbeats_or_polls() -> None:
     often = range(100, 200, 2)
     assert rows(
