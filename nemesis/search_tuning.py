@@ -143,6 +143,25 @@ INTERRUPTED_LEADERS: Final = (1, 2, 2, 3)
 TRIGGERED_STRANDED: Final = (2, 16)
 """The number of stranded writes. Many of them may take more than one message to replicate."""
 
+# Churn runs of course labs (bench/search/churn/lab_planning.py, sizes.py)
+
+LAB_SCENES: Final = 28
+"""The most steps in a run. Each run draws one snapshot threshold, so several short runs find more than a long one."""
+LAB_KEYS, LAB_CLIENTS = 8, 5
+"""Each client is a process. Five allow for concurrent requests while some clients still believe in an old leader."""
+LAB_WRITES: Final = (1, 1, 1, 8)
+"""The writes of a step. After many, the absent server may need a snapshot."""
+LAB_REQUEST_PACKETS: Final = 16
+"""The most packets before a leader leaves. All clients are served after about ten, and then keep believing in it."""
+LAB_BRIEF_LEADERSHIP, LAB_LONG_LEADERSHIP = (0, 2), (3, 10)
+"""The ranges of packets from an election until its winner leaves. Each heartbeat or log repair takes two."""
+LAB_BRIEF_LEADERS, LAB_STRANDED = (1, 1, 1, 2), (1, 2)
+"""The number of leaders in a row that leave at once, and the new writes that each gets."""
+LAB_MESSAGE_FAULT_SHARE: Final = 0.6
+"""The probability of each message fault, in the steps that may have them."""
+LAB_RESTARTED: Final[dict[Restarted, int]] = {"survivor": 1, "all": 3}
+"""Weights for which server restarts. A lab's servers start quickly, and a restart of all tests the most."""
+
 # Churn runs of nodes and services (bench/search/churn/node_planning.py, sizes.py)
 
 RANDOM_RUNS_FIRST: Final = 20
@@ -275,6 +294,18 @@ MESSAGE_FAULTS: Final[dict[MessageFault, MessageFaultSettings]] = {
     "old-requests": MessageFaultSettings("old-messages", "requests", 1.0, 0.05),
 }
 """The faults behind `Scene.message_faults`. They are mild enough for a bare majority to make progress."""
+
+# Executing a churn run of a course lab (bench/runner/controllers/lab_churn.py)
+
+LAB_MESSAGE_FAULTS: Final[dict[MessageFault, MessageFaultSettings]] = {
+    "loss": MessageFaultSettings("packets.reset", "replies", 0.8, 0),
+    "delay": MessageFaultSettings("links.hold", "servers", 0.3, 0),
+}
+"""Clients retry requests that were applied, and calls overtake those on held connections."""
+LAB_REQUESTS_NS: Final = 300 * MILLISECOND
+"""The longest wait for the packets of concurrent requests. Many solutions replicate only with their next heartbeat."""
+LAB_READ_EVERY: Final = 3
+"""One in this many concurrent requests is a read."""
 
 # Executing a crash-point run (injection/crash_point_selector.py, bench/runner/controllers/crash_points.py)
 

@@ -11,6 +11,12 @@
 Each name is loaded when it is first used.
 """
 
+# ruff: noqa: E402 (a project's files could replace the modules that are imported before the hook is installed)
+from .support import module_path
+
+module_path.initialize()
+del module_path
+
 from importlib import import_module
 from typing import TYPE_CHECKING
 
@@ -75,6 +81,7 @@ if TYPE_CHECKING:
     from .nemesis.scene import Scene as Scene
     from .reports.model.record import RunRecord as RunRecord
     from .support.units import SECOND as SECOND
+    from .systems.course_lab import CourseLab as CourseLab
     from .systems.database import Adapter as Adapter
     from .systems.database import Check as Check
     from .systems.database import Connection as Connection
@@ -98,6 +105,7 @@ if TYPE_CHECKING:
     from .systems.stores.process import Process as Process
     from .systems.stores.redis import Redis as Redis
     from .systems.stores.responses import Response as Response
+    from .systems.stores.tls import Tls as Tls
     from .systems.system import Broken as Broken
     from .systems.system import Bug as Bug
     from .systems.system import Deployment as Deployment
@@ -135,6 +143,7 @@ _MODULES = {
     "nemesis.scene": ("Scene",),
     "reports.model.record": ("RunRecord",),
     "support.units": ("SECOND",),
+    "systems.course_lab": ("CourseLab",),
     "systems.database": (
         "Adapter",
         "Check",
@@ -152,6 +161,7 @@ _MODULES = {
     "systems.stores.command": ("Command",),
     "systems.stores.declare": ("store",),
     "systems.stores.http": ("Http",),
+    "systems.stores.tls": ("Tls",),
     "systems.stores.lines": ("Lines",),
     "systems.stores.process": ("Process",),
     "systems.stores.redis": ("Redis",),
@@ -181,7 +191,9 @@ _LATER = {
     "seeds",
     "service",
     "Command",
+    "CourseLab",
     "Http",
+    "Tls",
     "Knob",
     "Lines",
     "Process",

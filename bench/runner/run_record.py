@@ -36,6 +36,7 @@ from ..checking.run_metrics import RunMetrics
 from ..checking.stages import Verdicts
 from ..checking.undeclared_limits import (
     is_undecided_exit,
+    with_failed_after_start,
     with_failed_undo,
     with_scheduled_expiry,
     with_undeclared_limits,
@@ -132,6 +133,7 @@ def record_of(
         record = with_responses(record, run, checked.verdicts)
     record = with_refused_moves(record, metrics, checked.verdicts)
     record = with_scheduled_expiry(record, metrics, checked.verdicts)
+    record = with_failed_after_start(record, run, checked.verdicts)
     record = with_failed_undo(record, run, checked.verdicts)
     return with_undeclared_limits(record, metrics)
 
@@ -241,8 +243,9 @@ def _counted_findings(metrics: RunMetrics, checked: Verdicts) -> tuple[Finding, 
 
 
 def _is_ignored(finding: Finding, metrics: RunMetrics) -> bool:
-    """The system's invariants (monitors) count only with `--fail-on all`."""
-    return metrics.test.goal != "all" and any(monitor.name == finding.monitor for monitor in metrics.system.monitors)
+    """The system's invariants (monitors), and those over reported events, count only with `--fail-on all`."""
+    is_monitor = any(monitor.name == finding.monitor for monitor in metrics.system.monitors)
+    return metrics.test.goal != "all" and (is_monitor or bool(finding.events))
 
 
 def _has_violation(checked: Verdicts) -> bool:

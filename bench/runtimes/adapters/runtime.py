@@ -3,7 +3,7 @@
 A run calls `AdapterRuntime` in this order:
 
 1. `__enter__` starts the servers (`ClusterStartup`) and the clients.
-2. `perform` starts operations and faults, and `advance` returns their results and any crashes.
+2. `perform` starts operations and faults, and `advance` returns their results and any crashes (`CrashReporter`).
 3. The action `Heal` ends all faults. `advance` reports `Healed` once the servers are ready again.
 4. `findings` runs the adapter's checks, and compares the replicas (`FinalChecks`).
 5. `__exit__` ends all processes. `record` returns the fault effects, roles and warnings for the report.
@@ -14,9 +14,10 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack, closing, suppress
 from dataclasses import replace
 from itertools import cycle
-from signal import SIGABRT, SIGBUS
 from types import TracebackType
 from urllib.parse import quote
+
+import msgspec
 
 from splitbrain.errors import BenchError, UsageError
 from splitbrain.nemesis.cluster.primitives import FaultPrimitives, Requests
@@ -24,23 +25,25 @@ from splitbrain.nemesis.injection.crash_point_selector import CrashPointSelector
 from splitbrain.nemesis.injection.injector import FaultInjector
 from splitbrain.nemesis.injection.packet_count import PacketCount
 from splitbrain.nemesis.injection.thread_suspender import ThreadSuspender
-from splitbrain.reports.model.origin import SHELL_SIGNAL_OFFSET, Origin, may_excuse
+from splitbrain.reports.model.origin import may_excuse
 from splitbrain.reports.model.record import Finding
 from splitbrain.support.garbage_collection import rare_collections
 from splitbrain.support.interrupts import INTERRUPTS
 from splitbrain.support.units import SECOND
 from splitbrain.systems.admin import ignored_mapping_warning
 from splitbrain.systems.database import READS, Check, Site, supports_membership_changes
-from splitbrain.systems.groups import defines
+from splitbrain.systems.groups import defines, is_declared_store
 from splitbrain.systems.stores.adapter import has_process_client, may_contact_any_server, shell_syntax_warning
 
 from ...definition.catalogue import STALE_READS, bundled
 from ..actions import (
     Action,
+    Arm,
     Completed,
     Crashed,
+    FaultsOver,
     Healed,
-    HostLost,
+    Inject,
     Invoke,
     PacketArrived,
     RuntimeEvent,
@@ -49,7 +52,7 @@ from ..actions import (
 from ..activity import Activity
 from ..assertions.collector import Collector
 from ..base import BaseRuntime
-from ..crash import CrashError, describe_exit_code, error_and_tail_of, origin_of_exit
+from ..crash import CrashError
 from ..kind import RuntimeConfig
 from ..processes.clients.client import Client
 from ..processes.facts import settings_and_limits
@@ -61,11 +64,11 @@ from ..runtime import RuntimeRecord, StoppedProcess
 from .adapter_errors import calling
 from .admin_calls import AdminCalls
 from .backend import CLIENTS, Backend
+from .crash_reporter import CrashReporter
 from .diagnostics import ServerDiagnostics
 from .fault_primitives import DatabaseSupervisor, PacketLinks
 from .final_checks import FinalChecks
 from .inbox import Inbox
-from .log_summary import last_log_lines
 from .named_faults import requested_families
 from .restarts import Restarts
 from .served_requests import ServedRequests
@@ -117,8 +120,12 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         with ExitStack() as stack:
             stack.enter_context(rare_collections())  # Run the garbage collector less often, for speed.
             self._workspace = stack.enter_context(closing(Workspace(config.data)))
-            self._backend = backend = stack.enter_context(closing(new_backend(config, self._workspace)))
+            self._backend = backend = new_backend(config, self._workspace)
+            if config.logs:
+                stack.callback(backend.mask.overwrite_logs, config.logs)  # Runs once all processes have ended.
+            stack.callback(backend.close)
             self._assertions = Collector(lambda: backend.clock.origin + backend.clock.now)
+            self._assertions.on_role = self._set_role
             backend.collect_assertions(self._assertions.deliver_from(CLIENTS))
             binaries, upgrade_binaries = backend.programs()
             sites = sites_of(config, database, backend, binaries)
@@ -147,6 +154,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         self._round_trips = RoundTrips(self._names)  # Detects quorum reads that were impossibly fast.
 
         # Set up fault injection.
+        self._partitions_reject = bool(system.lab and system.lab.partitions_reject) and backend.simulator is not None
         self._timers = timers = Timers(clock)
         self._admin = AdminCalls(backend, self._servers)
         self._shutdowns = GracefulShutdowns(
@@ -154,7 +162,6 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         )
         supervisor = DatabaseSupervisor(self._servers, self._recorder, backend.caller, clock, self._shutdowns)
         self._supervisor = supervisor
-        self._restarts = Restarts(self._servers.values(), supervisor.start, clock, self._report_bug_signal)
         links = PacketLinks(backend.network, self._round_trips, clock)
         primitives = FaultPrimitives(
             timers,
@@ -201,11 +208,20 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         self._beyond_tolerance = test.beyond_tolerance  # Whether faults may exceed what the system tolerates.
         self._is_healed = False
         """Whether fault injection has ended."""
+        self._heals_on_violation = test.heal_on_violation and test.goal == "all" and not test.requests
         self._healing = False
         """True from then until the servers are ready again."""
-        self._has_crashed = False  # True after a crash that no fault explains.
         self._final_checks = FinalChecks(backend, self._servers)
         self._diagnostics = ServerDiagnostics(database, backend, self._servers)
+        self._crashes = CrashReporter(
+            backend,
+            self._events,
+            injector=self._injector,
+            supervisor=supervisor,
+            diagnostics=self._diagnostics,
+            on_corrupt_server_exit=self._on_corrupt_server_exit,
+        )
+        self._restarts = Restarts(self._servers.values(), supervisor.start, clock, self._crashes.report_bug_signal)
         self._startup = ClusterStartup(
             database,
             backend,
@@ -227,6 +243,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             self._note_shell_syntax(error)
             self.close()
             self._note_failed_assertion(error)
+            self._backend.mask.overwrite_error(error)
             raise
         return self
 
@@ -237,12 +254,13 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         self._note_shell_syntax(error)
         if isinstance(error, UsageError):
             self._explain_warm_up(error)
-        with closing(self), suppress(BenchError):  # A run may have ended because its network has failed.
+        with closing(self), suppress(BenchError):  # The network may have failed, or the tracer been interrupted.
             if error is None:
                 self._count_packets()
             if isinstance(error, Exception | None):  # Not after Ctrl-C.
                 self._coverage_warnings = self._untested_servers()  # The back end must still be open.
         self._note_failed_assertion(error)
+        self._backend.mask.overwrite_error(error)
 
     @property
     def now(self) -> int:
@@ -251,7 +269,10 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
     def perform(self, action: Action) -> None:
         if isinstance(action, Invoke) and self._reads_own_server and self._is_healed:
             self._return_to_own_server(action)
-        super().perform(action)
+        if self._partitions_reject and isinstance(action, Inject | Arm) and action.fault.family == "partition":
+            action = type(action)(msgspec.structs.replace(action.fault, reject=True))
+        with self._backend.mask.errors():
+            super().perform(action)
         if isinstance(action, Invoke):
             self._inbox.record_invocation(self._clients[action.thread], action.op)
 
@@ -270,6 +291,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
     def _listen(self, count: PacketCount) -> None:
         count.servers = self._servers
         self._backend.listen(count, lambda: self._events.append(PacketArrived()))
+        self._assertions.on_role = self._set_role_and_wake
 
     def _heal(self) -> None:
         """End all faults. Reassign the clients of servers that stay down, unless the test is beyond tolerance."""
@@ -296,6 +318,11 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
 
     def advance(self, until: int | None) -> list[RuntimeEvent]:
         """Run until there are events to report, and return them. Return [] at the time `until` (nanoseconds)."""
+        mask = self._backend.mask
+        with mask.errors():
+            return mask.events(self._advance(until), masks_outputs=is_declared_store(self._database))
+
+    def _advance(self, until: int | None) -> list[RuntimeEvent]:
         self._poll_servers()
         if self._healing and not self._events:
             self._backend.await_network()
@@ -307,6 +334,8 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             self._events.append(Healed())
         self._inbox.wait(until)
         events = self._events.take()
+        if self._heals_on_violation and self._assertions.protocol.findings and not self._is_healed:
+            events.append(FaultsOver())
         if not all(isinstance(event, Completed) for event in events):
             self._last_fault_time = self.now  # Any event but a completion counts, for `_role_poll_seconds`.
         return events
@@ -329,15 +358,16 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             warnings=self._warnings(),
             caveats=tuple(self._admin.caveats(self._injector.effects.values())),
             failed_undo=self._admin.failed_undo,
+            failed_after_start=self._startup.failed_after_start,
             read_contacts=self._served.contacts or {},
             spans=self._recorder.spans,
             moments=self._injector.points.observed_triggers,
             file_operations=self._injector.points.operations,
             servers=self._recorder.record(logs, self._end_time or self.now, self._round_trips.early),
         )
-        return self._assertions.added_to(
-            self._backend.extend_record(record), self._end_time or self.now, self._clock.origin
-        )
+        record = self._backend.extend_record(record)
+        record = self._assertions.added_to(record, self._end_time or self.now, self._clock.origin)
+        return self._backend.mask.record(record)
 
     def _warnings(self) -> tuple[str, ...]:
         optional = [*self._coverage_warnings, self._workspace.problem, shell_syntax_warning(self._database)]
@@ -360,7 +390,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
     def _untested_servers(self) -> tuple[str, ...]:
         """Return coverage warnings for a user's store. Explicit requests and application tests may skip servers."""
         test = self._backend.config.test
-        if test.requests or self._has_crashed or bundled(test.system) or defines(self._database, "checks"):
+        if test.requests or self._crashes.has_crashed or bundled(test.system) or defines(self._database, "checks"):
             return ()
         # bench/checking/replica_reads.py covers a workload that must read every server.
         unread_warning = "" if self._reads_own_server or has_process_client(self._database) else self._served.warning
@@ -379,18 +409,34 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
 
     def findings(self) -> tuple[Finding, ...]:
         """Check the servers after the workload. If a check cannot finish, the run does not pass."""
-        failed = self._run_checks(self._database.checks())
-        return (*failed, *self._final_checks.check_convergence(sorted(self._inbox.keys)))
+        mask = self._backend.mask
+        with mask.errors():
+            failed = self._run_checks(self._database.checks())
+            diverged = self._final_checks.check_convergence(sorted(self._inbox.keys))
+            return mask.apply((*failed, *diverged, *self._blocked_calls()))
+
+    def _blocked_calls(self) -> tuple[Finding, ...]:
+        """Check for handlers that never return. A fault or a missing server would be a reason to block."""
+
+        def wait(seconds: float) -> None:
+            self._clock.sleep(seconds)
+            for server in self._servers.values():
+                server.read_assertions()
+
+        are_running = all(server.up and not server.blocked for server in self._servers.values())
+        if self._crashes.has_crashed or not (self._is_healed and are_running):
+            return ()
+        return self._assertions.blocked_calls.check(wait, self._clock.origin)
 
     def _run_checks(self, checks: Sequence[Check]) -> tuple[Finding, ...]:
         """Run the adapter's checks against a running server. Raises CrashError if a server crashes meanwhile."""
-        if not checks or self._has_crashed:
+        if not checks or self._crashes.has_crashed:
             return ()
         site = next((site for name, site in self._sites.items() if self._servers[name].up), None)
         site = replace(site or next(iter(self._sites.values())), keys=sorted(self._inbox.keys))
 
         def should_continue() -> bool:
-            return not (self._has_crashed or self.has_broken_assertion)
+            return not (self._crashes.has_crashed or self.has_broken_assertion)
 
         self._final_checks.run(checks, site, should_continue, self._poll_servers)
         for crash in self._events.take():
@@ -402,11 +448,12 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
     def close(self) -> None:
         """End all processes and remove their files. A second call has no effect."""
         self._end_time = self._end_time or self.now
-        with self._stack:
+        with INTERRUPTS.deferred(), self._stack:
             for client in self._clients:
                 client.close()
             self._admin.close()
             self._supervisor.close()
+        INTERRUPTS.raise_if_pending()
 
     def _request_primitive(self) -> Requests | None:
         """Create the primitive for request faults. Only applications have one."""
@@ -416,6 +463,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         log = (self._logs or self._workspace.path) / f"{quote(site.name, safe='')}.log"
         server = self._backend.server(site, log, self._assertions.deliver_from(site.name))
         server.upgrade_binaries = upgrade_binaries
+        server.lab = self._backend.config.system.lab
         return server
 
     def _new_client(self, name: str) -> Client:
@@ -430,7 +478,8 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
 
     def _start(self) -> None:
         """Start the cluster and the clients, then reset the run's clock to 0."""
-        self._startup.start(setup_server=next(iter(self._sites)))
+        secrets = self._startup.start(setup_server=next(iter(self._sites)))
+        self._sites = {name: replace(site, secrets=secrets) for name, site in self._sites.items()}
         self._clients = [self._new_client(name) for name in self._contacts]
         self._backend.begin(self._injector)
         self._clock.origin += self._clock.now
@@ -439,6 +488,18 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
 
     def _watch(self, name: str) -> None:
         self._servers[name].watch(self._backend.caller(name), self._inbox.post, self._clock, self._role_poll_seconds)
+
+    def _set_role(self, name_or_endpoint: str, role: str) -> None:
+        """Adopt the role that a server has announced, unless the line was read after its kill."""
+        for server in self._servers.values():
+            if server.up and name_or_endpoint in (server.name, server.site.endpoint):
+                server.role = role
+                self._inbox.post(server)
+
+    def _set_role_and_wake(self, name: str, role: str) -> None:
+        """Quorum churn may be waiting for an election."""
+        self._set_role(name, role)
+        self._events.append(PacketArrived())
 
     def _keep_restarting(self) -> None:
         self._restarts.advance()
@@ -470,69 +531,17 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         self._supervisor.members.advance()
         self._restarts.advance()
         self._backend.read_assertions()
-        for name, server in self._servers.items():
+        for server in self._servers.values():
             server.read_assertions()
-            if server.unreachable and not server.lost:
-                self._report_lost_server(server, server.unreachable)
-            if (code := server.crash_exit_code) is not None:
-                tail = error_and_tail_of(server.log, server.log_start_offset)
-                diagnosis = "; ".join((tail, *self._backend.describe_unsupported_features({name: server})))
-                details = f", {describe_exit_code(code)}: {diagnosis}{self._diagnostics.job_advice(code)}"
-                origin = server.crash_origin()
-                may_be_watchdog = self._may_have_watchdog(server) and not origin.is_bug_signal
-                self._report_crash(name, f"{name} exited unexpectedly", origin, details, may_be_watchdog)
-
-    def _report_bug_signal(self, server: Server, code: int) -> None:
-        """A restart policy declares that a server may exit, but not with a signal such as SIGSEGV."""
-        if origin_of_exit(code, server.log, server.log_start_offset).is_bug_signal:
-            self._report_exit(server, code, "exited unexpectedly")
+            self._crashes.check(server)
 
     def _report_failed_shutdown(self, server: Server, code: int) -> None:
-        """Many servers exit with an error code after a stop signal, but none aborts by design."""
-        has_aborted = any(code in (-signal, SHELL_SIGNAL_OFFSET + signal) for signal in (SIGABRT, SIGBUS))
-        is_unexplained_abort = has_aborted and not self._injector.exit_ignore_reason(server.name)
-        if is_unexplained_abort or origin_of_exit(code, server.log, server.log_start_offset).is_bug_signal:
-            self._report_exit(server, code, "crashed while shutting down")
-
-    def _report_exit(self, server: Server, code: int, event: str) -> None:
-        """Report a crash of a server that will restart anyway."""
-        if not self._injector.is_damaged(server.name):
-            origin = origin_of_exit(code, server.log, server.log_start_offset)
-            details = f", {describe_exit_code(code)}: {error_and_tail_of(server.log, server.log_start_offset)}"
-            log = last_log_lines(server)
-            self._events.append(Crashed(server.name, f"{server.name} {event}", details=details, origin=origin, log=log))
-
-    def _may_have_watchdog(self, server: Server) -> bool:
-        """Without a declaration, allow for a watchdog only if the search chose the disk stalls, and not the user."""
-        test, system = self._backend.config.test, self._backend.config.system
-        declared = system.fault_model.tolerance(server.site.group).watchdog
-        if declared is not None:
-            return declared
-        return test.rules.stalls_syncs and test.plan is not None and test.plan.aim is not None
-
-    def _report_crash(
-        self, name: str, sentence: str, origin: Origin, details: str = "", may_be_watchdog: bool = False
-    ) -> None:
-        """Report a crash. A server with corrupted files stays down, so reassign its clients if `_heal` has run."""
-        ignore_reason = self._injector.exited(name, may_be_watchdog=may_be_watchdog)  # "" if the exit is a failure
-        self._has_crashed |= not ignore_reason
-        log = last_log_lines(self._servers[name])
-        self._events.append(Crashed(name, sentence, ignore_reason, details=details, origin=origin, log=log))
-        if self._is_healed and self._injector.is_damaged(name):
-            self._move_stranded_clients()
-
-    def _report_lost_server(self, server: Server, reason: str) -> None:
-        server.lost = True
-        self._supervisor.kill(server.name, "kill")
-        self._events.append(HostLost(server.name, reason))
+        self._crashes.report_failed_shutdown(server, code)
 
     def _handle_failed_start(self, server: Server, message: str) -> None:
-        """Raise CrashError, unless the server fails during a heal because of a fault or an unreachable host."""
-        origin = server.crash_origin()
-        is_explained = may_excuse(self._injector.exit_ignore_reason(server.name), origin)
-        if not (self._healing and (server.unreachable or is_explained)):
-            raise CrashError(message, origin, server.name, last_log_lines(server))
-        if self._injector.is_damaged(server.name):  # A fault has corrupted its files.
-            self._report_crash(server.name, message, origin)
-        else:
-            self._report_lost_server(server, message)
+        self._crashes.handle_failed_start(server, message, is_healing=self._healing)
+
+    def _on_corrupt_server_exit(self) -> None:
+        """A server with corrupted files stays down, so reassign its clients if `_heal` has already run."""
+        if self._is_healed:
+            self._move_stranded_clients()

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 from traced import needs_tracer
 
+from splitbrain import UsageError
 from splitbrain.bench.cli.new import command as new
 from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.kits.dslabs import detect
@@ -83,6 +84,23 @@ def test_files_follow_the_layout(tmp_path: Path, root: str, store: str, paxos: s
     assert declarations == {Path(root, "splitbrain_dslabs.py"), Path(root, "splitbrain_paxos.py")}
 
 
+def test_labs_with_empty_handlers_are_left_out(tmp_path: Path) -> None:
+    shutil.copytree(STAND_IN, tmp_path, dirs_exist_ok=True)
+    stub = "void handleRequest(Request m, Address from) {\n  // reply(m);\n  /* later */ }\n"
+    next(tmp_path.rglob("PBServer.java")).write_text(stub + "void handleOwn(Own m, Address from) { reply(m); }")
+    next(tmp_path.rglob("ShardStoreServer.java")).write_text(stub)
+    installation = detect(tmp_path)
+    assert installation.notes == [
+        "splitbrain_sharded.py: the message handlers in ShardStoreServer.java are still empty"
+    ]
+    assert Path("splitbrain_sharded.py") not in installation.files
+
+    for server in tmp_path.rglob("P*Server.java"):
+        server.write_text(stub)
+    with pytest.raises(UsageError, match="no lab to test yet"):
+        detect(tmp_path)
+
+
 def test_the_host_is_listed_as_one_folder(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     install(tmp_path)
     assert re.search(r": labs/all/src/splitbrain/ \(\d+ files\), splitbrain_dslabs.py, ", capsys.readouterr().out)
@@ -113,6 +131,25 @@ class TestRuns:
     def test_correct_store_passes(self, project: Path, lab: str) -> None:
         done = run_lab(project, lab, "--servers 2 --faults faults.json")
         assert done.returncode == 0, done.stdout
+        assert bool(re.search(r"\d\d of \d+ log entries compared", done.stdout)) == (lab == "paxos")
+        roles = json.loads((project / "runs/latest/servers.json").read_text())["roles"]
+        assert sorted(span["role"] for span in roles) == (["follower", "leader"] if lab == "primary_backup" else [])
+
+    @pytest.mark.long
+    @pytest.mark.parametrize(
+        ("bug", "exit_code", "message"),
+        [
+            ("no-op-replaces-command", 1, r"index 5 has two commands: `\w+ .+` on n2, then `no client command` on n1"),
+            ("command-is-stub", 0, "log check incomplete on n1 n2: .* showed no chosen Get"),
+            ("status-throws", 0, "log check incomplete on n1 n2: .*UnsupportedOperationException"),
+        ],
+        ids=["conflict", "stub", "exception"],
+    )
+    def test_logs_are_compared_if_they_can_be_read(self, project: Path, bug: str, exit_code: int, message: str) -> None:
+        touch(project, f"out/src/{bug}")
+        done = run_lab(project, "paxos", "--servers 2 --faults none")
+        assert done.returncode == exit_code, done.stdout
+        assert re.search(message, " ".join(done.stdout.split())), done.stdout
 
     @pytest.mark.sample
     def test_duplicate_append_is_found_and_messages_name_their_line(self, project: Path) -> None:

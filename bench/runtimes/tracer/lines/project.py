@@ -9,6 +9,8 @@ from typing import Final
 
 from splitbrain.reports.formatting.text import encodable
 from splitbrain.reports.traffic.execution import SourceFile
+from splitbrain.systems.course_lab import CourseLab
+from splitbrain.systems.lab_code import is_framework
 
 MAX_FILE_BYTES: Final = 4 << 20
 
@@ -23,12 +25,20 @@ _GO_MODULE: Final = re.compile(r'^module\s+"?([^\s"]+)', re.MULTILINE)
 
 
 class Project:
-    """Without a `root`, every source file belongs to the project, except for libraries and generated code."""
+    """Without a `root`, every source file belongs to the project, except for libraries and generated code.
 
-    def __init__(self, root: Path | None) -> None:
+    The framework of a course `lab` counts as a library.
+    """
+
+    def __init__(self, root: Path | None, lab: CourseLab | None = None) -> None:
+        self._lab = lab
         self._root = root
         self._files: dict[tuple[str, str], SourceFile | None] = {}
         self._directories: dict[str, dict[Path, str]] = {}
+
+    def may_have_built(self, program: Path) -> bool:
+        """A conda package often has large debug information, which is worth reading only if the user named a `root`."""
+        return self._root is not None or not _is_in_conda_package(program)
 
     def source(self, path: str, program: str = "") -> SourceFile | None:
         """Return the file for a path that Python reports, or that is in the debug information of a `program`."""
@@ -39,7 +49,7 @@ class Project:
         return self._files[path, program]
 
     def _read(self, path: str, program: str) -> SourceFile | None:
-        if not is_project_path(path):
+        if not is_project_path(path) or is_framework(path, self._lab):
             return None
         is_here = os.path.isabs(path) and os.path.isfile(path)
         file = Path(path) if is_here else self._relocated(Path(path), program)
@@ -82,6 +92,15 @@ class Project:
 def is_project_path(path: str) -> bool:
     """Whether a path names source code that is neither a library's nor generated."""
     return bool(_SOURCE.search(path)) and not _LIBRARY.search(path) and not _GENERATED.search(path)
+
+
+def _is_in_conda_package(file: Path) -> bool:
+    """Search the packages' file lists, because users also install their own builds into an environment."""
+    for environment in file.parents:
+        entry = os.fsencode(f'"{file.relative_to(environment)}"')
+        if any(entry in package.read_bytes() for package in environment.glob("conda-meta/*.json")):
+            return True
+    return False
 
 
 def _go_module(directory: Path) -> str:

@@ -5,6 +5,7 @@ from pathlib import Path
 
 from splitbrain import (
     SECOND,
+    CourseLab,
     Group,
     Process,
     Site,
@@ -59,6 +60,10 @@ def lab(name: str, groups: dict[str, Group]) -> System:
         failover="1s",  # Faults wait at least this long for a new leader.
         liveness="15s",  # After the faults, each client must be served in this time.
         defaults={"clients": 3, "rate": 20, "time": 10 * SECOND},
+        lab=CourseLab(
+            reports_roles=name == "primary-backup",
+            suspension_share=0,  # A node handles one event at a time.
+        ),
     )
 
 

@@ -18,11 +18,19 @@ var MaxRaftState = flag.Int("maxraftstate", -1, "the snapshot threshold in bytes
 // Serve handles calls to the result of the lab's start function: a slice of services, or a server with a field `rf`.
 func Serve(started interface{}) {
 	methods := handlers{}
+	var peer raftPeer
 	for _, service := range servicesOf(reflect.ValueOf(started)) {
 		for i := 0; i < service.NumMethod(); i++ {
 			name := reflect.Indirect(service).Type().Name() + "." + service.Type().Method(i).Name
 			methods[name] = service.Method(i)
 		}
+		if candidate, ok := service.Interface().(raftPeer); ok {
+			peer = candidate // Raft comes after its server, which may have a GetState too.
+		}
+	}
+	watchdog.forgetAll()
+	if peer != nil {
+		go watchLeadership(peer)
 	}
 	config := net.ListenConfig{KeepAlive: -1}
 	listener, err := config.Listen(context.Background(), "tcp", Endpoint)
@@ -66,11 +74,25 @@ func (h handlers) serve(link *connection) {
 		if !ok {
 			return
 		}
-		reply := h.call(header.ServiceMethod, args)
+		reply := h.dispatch(header, args)
 		disk.save()
 		if !link.send(rpc.Response{ServiceMethod: header.ServiceMethod, Seq: header.Seq}, reply) {
 			return
 		}
+	}
+}
+
+func (h handlers) dispatch(header rpc.Request, args []byte) (reply []byte) {
+	defer noteRaftActivity()
+	method, caller := header.ServiceMethod, int(header.Seq/callsPerProcess)
+	switch {
+	case method == keepWaitingMethod:
+		return encode(method, reflect.ValueOf(watchdog.check(caller)))
+	case caller >= maxServers: // A clerk.
+		watchdog.run(caller, method, func() { reply = h.call(method, args) })
+		return reply
+	default:
+		return h.call(method, args)
 	}
 }
 
@@ -86,6 +108,10 @@ func (h handlers) call(name string, encodedArgs []byte) []byte {
 		log.Printf("cannot decode the arguments of %s: %v", name, err)
 	}
 	method.Call([]reflect.Value{args.Elem(), reply})
+	return encode(name, reply)
+}
+
+func encode(name string, reply reflect.Value) []byte {
 	var encodedReply bytes.Buffer
 	if err := gob.NewEncoder(&encodedReply).EncodeValue(reply); err != nil {
 		log.Printf("cannot encode the reply of %s: %v", name, err)
