@@ -159,8 +159,9 @@ def _add_kit(kind: str, project: Path) -> None:
         ]
     except OSError as error:
         raise UsageError(f"{error.filename}: cannot be read: {error.strerror}") from None
-    # The host's files depend on each other, so those of two releases must not be mixed.
-    if conflicts := [str(project / name) for name in changed if Path(name) not in installation.editable]:
+    if any(Path(name) not in installation.editable for name in changed):
+        # The files of two releases must not be mixed, and that includes the editable ones.
+        conflicts = [str(project / name) for name in changed]
         raise UsageError(
             f"{conflicts[0]} already exists: it differs from the kit's file, so it was edited or is from another "
             f"release. Save any edits, run `rm {' '.join(map(shell.quote, conflicts))}`, and repeat this command"

@@ -174,12 +174,13 @@ def test_a_further_lab_is_added_beside_an_edited_declaration(tmp_path: Path) -> 
 def test_one_command_removes_the_files_of_another_release(tmp_path: Path) -> None:
     project = copy_stand_in(tmp_path / "my labs", {})
     new.callback(project, "labrpc")
-    for name in ("splitbrain_go.py", "src/splitbrain/host/server.go"):
+    for name in ("splitbrain_go.py", "splitbrain_raft.py", "src/splitbrain/host/server.go"):
         (project / name).write_text("old")
     with pytest.raises(UsageError, match="another release") as raised:
         new.callback(project, "labrpc")
     subprocess.run(str(raised.value).split("`")[1], shell=True, check=True)
     assert new.callback(project, "labrpc") == 0
+    assert (project / "splitbrain_raft.py").read_text() != "old"
 
 
 @pytest.mark.skipif(not shutil.which("go"), reason="needs Go")
