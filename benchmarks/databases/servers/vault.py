@@ -1,7 +1,7 @@
 """Vault's versioned secrets as registers, on three servers with integrated Raft storage.
 
-    splitbrain run benchmarks/databases/servers/vault.py --mode simulated
-    splitbrain run benchmarks/databases/servers/vault.py --mode simulated -o reads=leader   # allows stale reads
+    splitbrain run benchmarks/databases/servers/vault.py
+    splitbrain run benchmarks/databases/servers/vault.py -o reads=leader   # allows stale reads
 
 The active server answers reads from its own copy (`-o reads=leader`), which is stale if it has just been replaced. So
 with `reads=barrier`, a client first writes another secret. `log=wal` stores the Raft log with raft-wal, not BoltDB.
@@ -39,7 +39,8 @@ def request(site: Site, method: str, path: str, body: object = None, timeout: fl
     errors = " ".join(content.get("errors", ()))
     if response.status == 307 or "did not match the current version" in errors:
         raise Refused(errors or "redirected")
-    if errors or response.status not in (200, 204, 404):
+    is_missing = method == "GET" and response.status == 404
+    if errors or not (response.status in (200, 204) or is_missing):
         raise Unknown(errors or response.reason)
     return content
 
@@ -135,4 +136,5 @@ system = external(
     workloads=("register",),
     options={"reads": ("barrier", "leader"), "log": ("bolt", "wal"), "secrets": ("small", "large")},
     defaults={"rate": 10},
+    mode="simulated",  # On a real network, Vault's built-in plugins may contact cloud metadata services.
 )
