@@ -101,14 +101,13 @@ class TestRuns:
     @pytest.mark.long
     def test_a_conflict_is_shrunk_explained_and_replayed(self, tmp_path: Path) -> None:
         build(tmp_path, HARMLESS_DISAGREEMENT)
-        assert re.search(CONFLICT, splitbrain(tmp_path, f"{WITH_PARTITION} --no-shrink", 1))
+        assert re.search(CONFLICT, splitbrain(tmp_path, f"{WITH_PARTITION} --shrink", 1))
         assert "has two commands" in (tmp_path / "runs/latest/report.html").read_text()
         explanation = splitbrain(tmp_path, "explain", 1)
         index, *servers = re.search(CONFLICT, explanation).groups()
         for server in servers:
-            assert re.search(rf"{server} .*committed index {index}:", explanation)
+            assert re.search(rf"{server} +event\s+committed index {index}:", explanation)
             assert re.search(rf"n\d → {server} +Paxos.Receive", explanation)
-        splitbrain(tmp_path, "shrink runs/latest", 1)
         assert re.search(CONFLICT, splitbrain(tmp_path, "replay runs/latest/smallest", 1))
 
     @pytest.mark.long
