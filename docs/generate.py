@@ -38,7 +38,7 @@ BOUNDS = re.compile(r"\s*\[(\d+<=)?x[<>]=?\d+\]|; (\d+<=)?x[<>]=?\d+(?=\])")
 OPTION_KEYWORDS = {KEYWORD_OF_FIELD.get(name, name) for name, option in OPTIONS.items() if option.help}
 
 IN_FULL = {
-    "Run and check": ("run", "verify", "seeds", "check", "load", "Recorder"),
+    "Run and check": ("run", "verify", "seeds", "check", "load"),
     "Describe a test": ("Test", "Request", "Fault", "Trigger"),
     "Declare a system": ("store", "Response", "Tls", "service", "external", "Tolerance"),
     "Write a protocol": (
@@ -47,7 +47,7 @@ IN_FULL = {
         "Knob",
     ),
 }
-"""The names that users write most. The other public names are only listed."""
+"""The names that users write most, unless they have their own page. The other public names are only listed."""
 
 INTERFACES = ("Node", "ClientNode", "Context", "Storage", "Message", "Monitor")
 """The classes that users implement or receive. Their members are listed instead of their arguments."""
