@@ -3,13 +3,14 @@
 import re
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from copy import copy
 from dataclasses import replace
 from types import MappingProxyType
 
 from splitbrain.errors import UsageError
 from splitbrain.support.units import SECOND, Duration, seconds_of
 
-from ..admin import operations_of
+from ..admin import is_function_of_site, operations_of
 from ..database import SERVER, Adapter, Check, Group, Site, supports_membership_changes
 from ..groups import defines, is_application
 from ..knobs import Knob
@@ -37,6 +38,7 @@ def external(
     workloads: Sequence[str | NamedWorkload],
     options: Mapping[str, tuple[str, ...]] = MappingProxyType({}),
     knobs: Mapping[str, Knob] = MappingProxyType({}),
+    after_start: Callable[[Site], object] | None = None,
     tolerance: Tolerance = MINORITY,
     liveness: Duration | None = 30 * SECOND,
     failover: Duration | None = None,
@@ -60,6 +62,8 @@ def external(
         workloads: The workloads that the clients support, by name or as `Workload` objects. The first is the default.
         options: The settings that `-o` can choose, each with its possible values. The first value is the default.
         knobs: The integer settings that searches vary, each a `Knob`. `Site.options` has their values, as text.
+        after_start: A function that is called with each server's `Site` after `set_up`, and after each restart once
+            the server is `ready`. It is called again if it fails.
         tolerance: The faults that the servers tolerate. By default, a minority (at least one server) may be killed or
             paused, all may lose power, and links may be cut.
         liveness: The time after the faults within which every client must be served again. None disables this check.
@@ -77,6 +81,10 @@ def external(
     if mode not in ("simulated", "real", "local"):
         raise UsageError(f'invalid {keyword}={mode!r:.80}: expected "simulated" or "real"')
     _require_valid_adapter(database)
+    require_start_step("external(): after_start", after_start)
+    if after_start is not None:
+        database = copy(database)  # Several systems may share the adapter.
+        object.__setattr__(database, "_after_start_step", after_start)  # It may be a frozen dataclass.
     if supports_membership_changes(database) and not tolerance.members:
         tolerance = replace(tolerance, members=one_of_many)
     groups = {name: _tolerance_of(group, tolerance) for name, group in database.groups.items()} or {SERVER: tolerance}
@@ -131,6 +139,11 @@ def server_name(group: str, number: int) -> str:
     prefix = "n" if group == SERVER else group
     separator = "-" if group[-1].isdigit() else ""
     return f"{prefix}{separator}{number}"
+
+
+def require_start_step(subject: str, step: Callable[[Site], object] | None) -> None:
+    if step is not None and not is_function_of_site(step):
+        raise UsageError(f"{subject} is {step!r:.80}: pass a regular function that takes a Site")
 
 
 def _tolerance_of(group: Group, default: Tolerance) -> Tolerance:

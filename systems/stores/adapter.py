@@ -55,7 +55,6 @@ class StoreAdapter(Adapter):
     join: Text
     writes_to: str  # The server or group that gets all writes, or "" if any server may get them.
     set_up_function: Callable[[Site], object] | None
-    after_start_function: Callable[[Site], object] | None
     admin: Mapping[str, AdminStep | tuple[AdminStep, AdminStep]]
 
     _is_store = True
@@ -104,9 +103,6 @@ class StoreAdapter(Adapter):
 
     def set_up(self, site: Site) -> object:
         return self.set_up_function(site) if self.set_up_function else None
-
-    def after_start(self, site: Site) -> object:
-        return self.after_start_function(site) if self.after_start_function else None
 
     def connect(self, site: Site) -> StoreClient:
         fallbacks = [server.name for server in site.others if group_of(self, server).clients]
@@ -208,7 +204,7 @@ def _uses_only_its_client(database: Adapter) -> TypeGuard[StoreAdapter]:
     """Whether this is a store without functions that may perform I/O, or a supported database among its servers."""
     if not isinstance(database, StoreAdapter):
         return False
-    has_functions = any(map(callable, (database.set_up_function, database.after_start_function, *steps_of(database))))
+    has_functions = any(map(callable, (database.set_up_function, database._after_start_step, *steps_of(database))))
     return not has_functions and not any(group.database for group in database.groups.values())
 
 

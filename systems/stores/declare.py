@@ -13,10 +13,10 @@ from typing import Final
 from splitbrain.errors import UsageError
 from splitbrain.support.units import SECOND, Duration
 
-from ..admin import is_function_of_site, steps_of
+from ..admin import steps_of
 from ..course_lab import CourseLab
 from ..database import SERVER, Adapter, AdminStep, Group, Program, Site
-from ..external.declare import MINORITY, deploy, external
+from ..external.declare import MINORITY, deploy, external, require_start_step
 from ..knobs import Knob, require_knobs
 from ..system import NamedWorkload, System, Tolerance
 from .adapter import CommandLine, StoreAdapter, StoreAdapterWithRoles, Text
@@ -90,7 +90,7 @@ def store(
         bootstrap: Extra arguments for the first start of the first server.
         join: Extra arguments for the first start of the other servers, which then start one by one.
         set_up: A function that is called with the first server's `Site` once all servers listen. It is called again
-            if it raises OSError, Refused or Unknown. If it returns a mapping such as `{"token": token}`, requests have
+            if it raises OSError, Refused or Unknown. If it returns `Secrets(token=token)`, requests have
             `{secrets.token}`, and functions and client classes have `site.secrets["token"]`.
         after_start: A function that is called with each server's `Site` after `set_up`, and after each restart once
             the server listens. It is called again if it fails.
@@ -121,9 +121,8 @@ def store(
             raise UsageError(f"store(): {argument} is {value!r:.80}: pass a dictionary")
     if not isinstance(lab, CourseLab | None):
         raise UsageError(f"store(): lab is {lab!r:.80}: pass a CourseLab, or leave it out")
-    for argument, function in {"set_up": set_up, "after_start": after_start}.items():
-        if function is not None and not is_function_of_site(function):
-            raise UsageError(f"store(): {argument} is {function!r:.80}: pass a regular function that takes a Site")
+    require_start_step("store(): set_up", set_up)
+    require_start_step("store(): after_start", after_start)
     if type(unprivileged) is not bool:
         raise UsageError(f"store(): unprivileged is {unprivileged!r:.80}: pass True or False")
     if lab is not None and isinstance(client, Process):
@@ -141,9 +140,9 @@ def store(
         join=join,
         writes_to=writes_to,
         set_up_function=set_up,
-        after_start_function=after_start,
         admin=admin,
     )
+    adapter._after_start_step = after_start
     require_knobs(knobs)
     _require_valid_templates(adapter, [*options, *knobs], groups)
     _require_port(port, groups, bool(localhost_ports))
@@ -255,7 +254,7 @@ def _templates_of(adapter: StoreAdapter) -> list[object]:
     """Return the store's template strings, and the user's functions and classes that receive a `Site`."""
     client, settings = adapter.client, adapter.settings
     templates: list[object] = [settings.peer, adapter.bootstrap, adapter.join, *adapter.files]
-    templates += (adapter.set_up_function, adapter.after_start_function)
+    templates += (adapter.set_up_function, adapter._after_start_step)
     for mapping in (adapter.command, adapter.env, adapter.files, settings.custom):
         templates += mapping.values()
     templates += steps_of(adapter)

@@ -4,7 +4,7 @@ import sys
 from dataclasses import replace
 from typing import Any
 
-from splitbrain import Adapter, Http, Refused, Site, System, Unknown, external, store
+from splitbrain import Adapter, Http, Refused, Secrets, Site, System, Unknown, external, store
 
 COMMAND = f"{sys.executable} -S sealed_server.py {{address}} {{port}}"
 CLIENT = Http(
@@ -26,8 +26,8 @@ def request(site: Site, line: str, token: str = "none") -> str:
     return body
 
 
-def initialize(site: Site) -> dict[str, str]:
-    return {"token": request(site, "PUT /init")}
+def initialize(site: Site) -> Secrets:
+    return Secrets(token=request(site, "PUT /init"))
 
 
 def unseal(site: Site) -> None:
@@ -71,17 +71,19 @@ class Client:
 class Sealed(Adapter):
     ports = (7000,)
     set_up = staticmethod(initialize)
-    after_start = staticmethod(unseal)
     connect = Client
+
+    def after_start(self, site: Site) -> None:
+        raise TypeError("released adapters may use this name for their own purposes")
 
     def commands(self, site: Site) -> Any:
         return plain.database.commands(site)
 
 
-def initialize_and_unseal(site: Site) -> dict[str, object]:
+def initialize_and_unseal(site: Site) -> Secrets:
     secrets = initialize(site)
     unseal(replace(site, secrets=secrets))
-    return {**secrets, "not plain data": sys.stdout}
+    return secrets
 
 
 def declare(flags: str = "", **arguments: Any) -> System:
@@ -91,7 +93,7 @@ def declare(flags: str = "", **arguments: Any) -> System:
 
 
 plain = declare()
-adapter = external("sealed", "", Sealed(), workloads=["read_write"], servers=1, mode="simulated")
+adapter = external("sealed", "", Sealed(), workloads=["read_write"], after_start=unseal, servers=1, mode="simulated")
 polled_early = declare(set_up=initialize_and_unseal, after_start=None)
 class_polled_early = declare(set_up=initialize_and_unseal, after_start=None, client=Client)
 stays_sealed = declare(after_start=unseal_only_once)
@@ -99,6 +101,7 @@ complains = declare(after_start=unseal_and_complain)
 never_unsealed = declare(after_start=refuse)
 not_unsealed = declare(after_start=None)
 misspelled = declare(client=replace(CLIENT, headers={"Token": "{secrets.tokn}"}))
+returns_a_dict = declare(set_up=lambda site: dict(initialize(site)))
 buggy = declare(after_start=lambda site: site.tokn)
 forgets = declare("forgets", admin={"rotate": refuse, "ping": "PUT /unseal?{secrets.token}"})
 crashes = declare("crashes")

@@ -19,7 +19,8 @@ def run_step(database: Adapter, site: Site, *, name: str, is_undo: bool) -> None
 
 def run_after_start(database: Adapter, site: Site) -> None:
     adapter, site = adapter_of(database, site)
-    _require_success(adapter.after_start(site))
+    assert adapter._after_start_step is not None
+    _require_success(adapter._after_start_step(site))
 
 
 def _require_success(result: object) -> None:

@@ -1,4 +1,4 @@
-"""Runs an adapter's `after_start` until it has succeeded once for each start of a server.
+"""Runs a system's `after_start` until it has succeeded once for each start of a server.
 
 The server's poll calls it, from the server's own address, so a partition cannot separate the two. Until it succeeds,
 the server is not ready. Faults count it as down, and the heal waits for it before liveness is measured.
@@ -10,8 +10,6 @@ from typing import Final
 from splitbrain.errors import UsageError
 from splitbrain.support.tracebacks import is_programming_error
 from splitbrain.systems.database import Adapter, Site
-from splitbrain.systems.groups import defines
-from splitbrain.systems.stores.adapter import StoreAdapter
 
 from ..crash import describe_exception
 from ..file_limit import out_of_files
@@ -25,10 +23,7 @@ class AfterStart:
     """The step's state for one server. `problem` says why the server waits for it, or is ""."""
 
     def __init__(self, adapter: Adapter) -> None:
-        if isinstance(adapter, StoreAdapter):
-            self.is_declared = adapter.after_start_function is not None
-        else:
-            self.is_declared = defines(adapter, "after_start")
+        self.is_declared = adapter._after_start_step is not None
         self.problem = ""
         self._done_in_start = 0
 

@@ -31,10 +31,11 @@ FRAGMENTS = [TOKEN[start : start + 12].encode() for start in range(len(TOKEN) - 
 READS_TOKEN_FILE = """
 from pathlib import Path
 from sealed_stores import declare
+from splitbrain import Secrets
 
 def set_up(site):
     Path(__file__).with_name("settings.txt").read_text()
-    return {"token": Path(__file__).with_name("bootstrap.txt").read_text()}
+    return Secrets(token=Path(__file__).with_name("bootstrap.txt").read_text())
 
 system = declare("crashes", set_up=set_up)
 """
