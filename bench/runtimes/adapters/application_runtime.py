@@ -134,6 +134,7 @@ class ApplicationRuntime(AdapterRuntime):
                 raise
             message = f"the start failed after a kill of {describe_targets(kills[-1])}: {error}"
             self._start_error = CrashError(message, origin_of(error))
+            self._backend.mask.overwrite_error(self._start_error)
             self._clock.origin += self._clock.now  # Reset the run's clock to 0, as a successful start does.
             self._needs_start_control = True
         self._interceptor.interrupts = None

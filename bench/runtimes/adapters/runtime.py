@@ -320,7 +320,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         """Run until there are events to report, and return them. Return [] at the time `until` (nanoseconds)."""
         mask = self._backend.mask
         with mask.errors():
-            return mask.events(self._advance(until), masks_outputs=is_declared_store(self._database))
+            return mask.events(self._advance(until), is_store=is_declared_store(self._database))
 
     def _advance(self, until: int | None) -> list[RuntimeEvent]:
         self._poll_servers()

@@ -14,10 +14,12 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from pathlib import Path
 from typing import Any, Final, TypeVar, cast
-from urllib.parse import quote
+from urllib.parse import quote, quote_plus
 
 from msgspec import Struct
 from msgspec.structs import replace
+
+from splitbrain.systems.stores.values import STORED_VALUE
 
 from ...definition.secret_files import is_data
 from ...definition.user_files import is_in_project
@@ -31,7 +33,7 @@ PIECE_BYTES: Final = 12
 TEXT_FIELDS: Final = frozenset(
     (
         *("data", "details", "error", "log", "message", "reason", "request", "sentence", "text", "traceback", "value"),
-        *("failed_after_start", "failed_undo", "warnings"),
+        *("failed_after_start", "failed_undo", "monitor", "stack", "warnings"),
     )
 )
 """The fields of events and records that can quote a server or a client. Other strings are identifiers."""
@@ -44,30 +46,25 @@ class SecretMask:
 
     def __init__(self) -> None:
         self._secrets: list[bytes] = []
-        self._pieces: list[tuple[bytes, bytes, bytes]] = []
-        """Each piece, between the parts of its secret that precede and follow it."""
+        self._spellings: set[bytes] = set()
 
     def add(self, secrets: Mapping[str, object]) -> None:
         self._secrets += (secret for secret in _leaves(secrets) if not _TOO_COMMON.fullmatch(secret))
-        spellings = {spelling for secret in self._secrets for spelling in _spellings(secret)}
-        self._pieces = [piece for spelling in spellings for piece in _pieces_of(spelling)]
+        self._spellings = {spelling for secret in self._secrets for spelling in _spellings(secret)}
 
     def apply(self, value: T) -> T:
         """Mask text, bytes, or the `TEXT_FIELDS` of a struct. Lists and tuples of these are masked too."""
-        return cast(T, self._masked(value, is_text=True)) if self._pieces else value
+        return cast(T, self._masked(value, is_text=True)) if self._secrets else value
 
-    def events(self, events: list[RuntimeEvent], *, masks_outputs: bool) -> list[RuntimeEvent]:
-        """An output is checked, so it may be masked only if no correct result can contain a secret."""
-        if self._pieces and masks_outputs:
-            events = [
-                replace(event, output=self.apply(event.output)) if isinstance(event, Completed) else event
-                for event in events
-            ]
+    def events(self, events: list[RuntimeEvent], *, is_store: bool) -> list[RuntimeEvent]:
+        """Outputs are checked, so only a store's corrupt values are masked. Any output of an adapter may be correct."""
+        if self._secrets and is_store:
+            events = [self._with_masked_output(event) if isinstance(event, Completed) else event for event in events]
         return self.apply(events)
 
     def record(self, record: RuntimeRecord) -> RuntimeRecord:
         """Also drop the data files with a secret from the run's inputs, which keeps them out of bundles."""
-        if not self._pieces:
+        if not self._secrets:
             return record
         if record.inconclusive_reason:
             grade, reason = record.inconclusive_reason
@@ -77,7 +74,7 @@ class SecretMask:
 
     def overwrite_logs(self, folder: Path) -> None:
         """Mask the logs in place. The processes that write them must have ended."""
-        for log in folder.glob("*.log") if self._pieces else ():
+        for log in folder.glob("*.log") if self._secrets else ():
             with suppress(OSError), log.open("rb") as lines, log.open("r+b") as output:
                 while block := b"".join(lines.readlines(1 << 20)):
                     output.write(self._masked_bytes(block))
@@ -92,13 +89,18 @@ class SecretMask:
             raise
 
     def overwrite_error(self, error: BaseException | None) -> None:
-        while self._pieces and error is not None:
+        while self._secrets and error is not None:
             error.args = self.apply(error.args)
             if hasattr(error, "__notes__"):
                 error.__notes__ = self.apply(error.__notes__)
             if isinstance(error, CrashError):
                 error.origin, error.log = self.apply((error.origin, error.log))
             error = error.__cause__
+
+    def _with_masked_output(self, event: Completed) -> Completed:
+        # The padding of a large value may contain a secret such as `abc123` by chance.
+        may_be_correct = STORED_VALUE.fullmatch(str(event.output).replace(" ", "_"))
+        return event if may_be_correct else replace(event, output=self.apply(event.output))
 
     def _masked(self, value: Any, *, is_text: bool) -> Any:
         if is_text and isinstance(value, bytes):
@@ -118,13 +120,8 @@ class SecretMask:
 
     def _masked_bytes(self, data: bytes) -> bytes:
         masked = bytearray(data)
-        for before, piece, after in self._pieces:
-            found = -1
-            while (found := data.find(piece, found + 1)) >= 0:
-                preceding = data[max(0, found - len(before)) : found]
-                start = found - _common_length(preceding[::-1], before[::-1])
-                rest = piece + after
-                end = found + _common_length(data[found : found + len(rest)], rest)
+        for spelling in self._spellings:
+            for start, end in _occurrences(spelling, data):
                 masked[start:end] = b"*" * (end - start)
         return bytes(masked)
 
@@ -137,6 +134,21 @@ class SecretMask:
                 content = path.read_bytes()
                 return any(secret in content for secret in self._secrets)
         return False
+
+
+def _occurrences(secret: bytes, data: bytes) -> Iterator[tuple[int, int]]:
+    """Yield the start and end of each part of the secret that includes a whole piece."""
+    ends: dict[int, int] = {}  # By the position at which the whole secret would start.
+    last_offset = max(0, len(secret) - PIECE_BYTES)
+    for offset in (*range(0, last_offset, PIECE_BYTES), last_offset):
+        found = -1
+        while (found := data.find(secret[offset : offset + PIECE_BYTES], found + 1)) >= 0:
+            position = found - offset
+            if found < ends.get(position, 0):  # The match of an earlier piece includes this one.
+                continue
+            start = found - _common_length(data[max(0, position) : found][::-1], secret[:offset][::-1])
+            ends[position] = found + _common_length(data[found : position + len(secret)], secret[offset:])
+            yield start, ends[position]
 
 
 def _common_length(first: bytes, second: bytes) -> int:
@@ -154,20 +166,15 @@ def _leaves(value: object) -> Iterator[bytes]:
 
 
 def _spellings(secret: bytes) -> Iterator[bytes]:
-    """Yield the secret as it is, and as it appears in URLs, JSON, Python's `repr` and Base64."""
+    """Yield the secret as it is, and as it appears in URLs, JSON, Python's `repr`, hex and Base64."""
     yield secret
-    yield quote(secret, safe="").encode()
+    yield secret.replace(b"_", b" ")  # As the output of a store's read.
+    yield from (text.encode() for text in (quote(secret), quote(secret, safe=""), quote_plus(secret), secret.hex()))
     yield json.dumps(secret.decode(errors="replace"))[1:-1].encode()
     yield repr(secret)[2:-1].encode()
     # Base64 encodes groups of three bytes. In `user:secret`, the first whole group begins at one of three offsets.
     for rest in (secret, secret[1:], secret[2:]):
-        encoded = b64encode(rest[: len(rest) // 3 * 3])
-        if not _TOO_COMMON.fullmatch(encoded):
-            yield encoded
-
-
-def _pieces_of(secret: bytes) -> Iterator[tuple[bytes, bytes, bytes]]:
-    last_start = max(0, len(secret) - PIECE_BYTES)
-    for start in (*range(0, last_start, PIECE_BYTES), last_start):
-        end = start + PIECE_BYTES
-        yield secret[:start], secret[start:end], secret[end:]
+        whole_groups = rest[: len(rest) // 3 * 3]  # The last group depends on any text that follows.
+        for encoded in (b64encode(rest).rstrip(b"="), b64encode(whole_groups)):
+            if not _TOO_COMMON.fullmatch(encoded):
+                yield encoded

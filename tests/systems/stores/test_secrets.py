@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
-from urllib.parse import quote
+from urllib.parse import quote, quote_plus
 
 import pytest
 import sealed_server
@@ -22,9 +22,11 @@ from sealed_server import TOKEN
 from traced import needs_tracer
 
 from splitbrain import Fault, run
-from splitbrain.bench.runtimes.actions import Crashed
+from splitbrain.bench.runtimes.actions import Completed, Crashed
 from splitbrain.bench.runtimes.adapters.secret_mask import SecretMask
+from splitbrain.reports.model.record import Finding
 from splitbrain.support.units import SECOND
+from splitbrain.systems.stores.values import from_store
 
 FAULTS = [Fault(unit=0, family="kill", on="n1", at=SECOND, lasts=SECOND)]
 FRAGMENTS = [TOKEN[start : start + 12].encode() for start in range(len(TOKEN) - 11)]
@@ -73,11 +75,31 @@ def test_a_truncated_or_split_secret_is_masked() -> None:
 
 
 def test_an_encoded_secret_is_masked() -> None:
-    secret = 'pä"ss/w+rd\\1'
+    secret = 'pä"ss/w+r d\\1'
     mask = mask_of(password=secret)
-    assert set(mask.apply(quote(secret, safe="") + json.dumps(secret)[1:-1])) == {"*"}
+    in_urls = quote(secret), quote(secret, safe=""), quote_plus(secret)
+    for encoded in (*in_urls, json.dumps(secret)[1:-1], secret.encode().hex(), b64encode(secret.encode()).decode()):
+        assert set(mask.apply(encoded).rstrip("=")) == {"*"}
     for user in ("a", "ab", "abc"):
         assert b"*" * 12 in mask.apply(b64encode(f"{user}:{secret}".encode()))
+
+
+def test_both_sides_of_a_damaged_secret_are_masked() -> None:
+    assert mask_of(token=TOKEN).apply(f"{TOKEN[:20]}?{TOKEN[21:]}{TOKEN}").strip("*") == "?"
+
+
+@pytest.mark.parametrize(
+    ("secret", "stored", "output"),
+    [("abc123", "7_00abc123ff", "7 00abc123ff"), ("kv_test_Zq81_Xw93", "kv_test_Zq81_Xw93", "*" * 17)],
+)
+def test_only_a_corrupt_output_is_masked(secret: str, stored: str, output: str) -> None:
+    read = Completed(0, "ok", from_store(stored))
+    assert mask_of(token=secret).events([read], is_store=True) == [Completed(0, "ok", output)]
+
+
+def test_the_message_of_an_assertion_is_masked() -> None:
+    finding = Finding(monitor=f"{TOKEN} is valid", sentence=TOKEN, node="n1", time=0, stack=(TOKEN,))
+    assert TOKEN not in repr(mask_of(token=TOKEN).apply(finding))
 
 
 def test_identifiers_and_common_values_are_not_masked() -> None:
