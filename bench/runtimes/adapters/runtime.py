@@ -17,8 +17,6 @@ from itertools import cycle
 from types import TracebackType
 from urllib.parse import quote
 
-import msgspec
-
 from splitbrain.errors import BenchError, UsageError
 from splitbrain.nemesis.cluster.primitives import FaultPrimitives, Requests
 from splitbrain.nemesis.injection.crash_point_selector import CrashPointSelector
@@ -38,12 +36,10 @@ from splitbrain.systems.stores.adapter import has_process_client, may_contact_an
 from ...definition.catalogue import STALE_READS, bundled
 from ..actions import (
     Action,
-    Arm,
     Completed,
     Crashed,
     FaultsOver,
     Healed,
-    Inject,
     Invoke,
     PacketArrived,
     RuntimeEvent,
@@ -69,6 +65,7 @@ from .diagnostics import ServerDiagnostics
 from .fault_primitives import DatabaseSupervisor, PacketLinks
 from .final_checks import FinalChecks
 from .inbox import Inbox
+from .lab_hosts import LabHosts
 from .named_faults import requested_families
 from .restarts import Restarts
 from .served_requests import ServedRequests
@@ -125,7 +122,6 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
                 stack.callback(backend.mask.overwrite_logs, config.logs)  # Runs once all processes have ended.
             stack.callback(backend.close)
             self._assertions = Collector(lambda: backend.clock.origin + backend.clock.now)
-            self._assertions.on_role = self._set_role
             backend.collect_assertions(self._assertions.deliver_from(CLIENTS))
             binaries, upgrade_binaries = backend.programs()
             sites = sites_of(config, database, backend, binaries)
@@ -154,7 +150,6 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         self._round_trips = RoundTrips(self._names)  # Detects quorum reads that were impossibly fast.
 
         # Set up fault injection.
-        self._partitions_reject = bool(system.lab and system.lab.partitions_reject) and backend.simulator is not None
         self._timers = timers = Timers(clock)
         self._admin = AdminCalls(backend, self._servers)
         self._shutdowns = GracefulShutdowns(
@@ -205,6 +200,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             backend.mailbox,
             self._served,
         )
+        self._lab = LabHosts(backend, self._servers.values(), self._assertions, self._events, self._inbox.post)
         self._beyond_tolerance = test.beyond_tolerance  # Whether faults may exceed what the system tolerates.
         self._is_healed = False
         """Whether fault injection has ended."""
@@ -269,10 +265,8 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
     def perform(self, action: Action) -> None:
         if isinstance(action, Invoke) and self._reads_own_server and self._is_healed:
             self._return_to_own_server(action)
-        if self._partitions_reject and isinstance(action, Inject | Arm) and action.fault.family == "partition":
-            action = type(action)(msgspec.structs.replace(action.fault, reject=True))
         with self._backend.mask.errors():
-            super().perform(action)
+            super().perform(self._lab.adapted(action))
         if isinstance(action, Invoke):
             self._inbox.record_invocation(self._clients[action.thread], action.op)
 
@@ -291,7 +285,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
     def _listen(self, count: PacketCount) -> None:
         count.servers = self._servers
         self._backend.listen(count, lambda: self._events.append(PacketArrived()))
-        self._assertions.on_role = self._set_role_and_wake
+        self._lab.wakes_runner = True
 
     def _heal(self) -> None:
         """End all faults. Reassign the clients of servers that stay down, unless the test is beyond tolerance."""
@@ -413,20 +407,8 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         with mask.errors():
             failed = self._run_checks(self._database.checks())
             diverged = self._final_checks.check_convergence(sorted(self._inbox.keys))
-            return mask.apply((*failed, *diverged, *self._blocked_calls()))
-
-    def _blocked_calls(self) -> tuple[Finding, ...]:
-        """Check for handlers that never return. A fault or a missing server would be a reason to block."""
-
-        def wait(seconds: float) -> None:
-            self._clock.sleep(seconds)
-            for server in self._servers.values():
-                server.read_assertions()
-
-        are_running = all(server.up and not server.blocked for server in self._servers.values())
-        if self._crashes.has_crashed or not (self._is_healed and are_running):
-            return ()
-        return self._assertions.blocked_calls.check(wait, self._clock.origin)
+            blocked = self._lab.blocked_calls() if self._is_healed and not self._crashes.has_crashed else ()
+            return mask.apply((*failed, *diverged, *blocked))
 
     def _run_checks(self, checks: Sequence[Check]) -> tuple[Finding, ...]:
         """Run the adapter's checks against a running server. Raises CrashError if a server crashes meanwhile."""
@@ -488,18 +470,6 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
 
     def _watch(self, name: str) -> None:
         self._servers[name].watch(self._backend.caller(name), self._inbox.post, self._clock, self._role_poll_seconds)
-
-    def _set_role(self, name_or_endpoint: str, role: str) -> None:
-        """Adopt the role that a server has announced, unless the line was read after its kill."""
-        for server in self._servers.values():
-            if server.up and name_or_endpoint in (server.name, server.site.endpoint):
-                server.role = role
-                self._inbox.post(server)
-
-    def _set_role_and_wake(self, name: str, role: str) -> None:
-        """Quorum churn may be waiting for an election."""
-        self._set_role(name, role)
-        self._events.append(PacketArrived())
 
     def _keep_restarting(self) -> None:
         self._restarts.advance()
