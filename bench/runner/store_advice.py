@@ -103,4 +103,8 @@ def _for_missing_responses(client: StoreProtocol, failures: Sequence[FailedReque
         remedies.append("pass `writes_to` (replicas ignore writes)")
     yield f"If a response is incomplete or late, {', or '.join(remedies)}."
     if isinstance(client, TcpProtocol) and {"read", "write"} <= kinds:
-        yield "TLS, a login, and several commands per request need your own client class."
+        if client.tls is None:
+            yield "If the servers require TLS, pass `tls=Tls(…)`."
+        elif not client.tls.cert:
+            yield "If the servers require a client certificate, pass `cert` to Tls()."
+        yield "A login on each connection, or several commands per request, need your own client class."

@@ -14,6 +14,7 @@ from .observations import Traffic
 from .payloads import is_text
 from .rpc.decoder import Decoded
 from .rpc.streams import RpcStreams
+from .tls import tls_transfers
 from .transfer import Transfer
 
 _VALUE_FIELD: Final = re.compile(r"v|val|value|command|cmd", re.IGNORECASE)
@@ -26,6 +27,7 @@ class Messages:
         exchanges: The requests and responses of HTTP/1 and database protocols.
         decoded: The gob or gRPC messages that a transfer completes.
         control: The transfers that contain only control frames.
+        encrypted: The transfers that use TLS.
         earlier_pieces: The transfers that carried the start of a transfer's message.
         needs_grpc_extra: Whether HTTP/2 was seen, but its libraries are not installed.
     """
@@ -40,6 +42,7 @@ class Messages:
 
         streams = RpcStreams(traffic.files)
         connections = _by_connection(traffic)
+        self.encrypted = {transfer for transfers in connections for transfer in tls_transfers(transfers)}
         for transfers in connections:
             self._decode(streams, transfers)
         self.needs_grpc_extra = streams.needs_grpc_extra
@@ -65,7 +68,7 @@ class Messages:
 
     def searchable(self) -> dict[Transfer, bytes]:
         """Map each decoded transfer to its fields that may hold a written value, as in `Key=x Value=7`."""
-        texts = dict.fromkeys(self.control, b"")
+        texts = dict.fromkeys(self.control | self.encrypted, b"")
         for transfer, messages in self.decoded.items():
             texts |= dict.fromkeys(self.earlier_pieces.get(transfer, ()), b"")
             texts[transfer] = b" ".join(_data_fields("", [message.fields for message in messages]))

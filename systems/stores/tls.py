@@ -60,8 +60,9 @@ class Tls:
         """
         ca, cert, key = (here / fill(str(path)) if path else None for path in (self.ca, self.cert, self.key))
         name = fill(self.server_name)
+        contents = tuple(_read(path) for path in (ca, cert, key) if path)
         try:
-            return _context(ca, cert, key, self.verify).wrap_socket(plain, server_hostname=name)
+            return _context(ca, cert, key, self.verify, contents).wrap_socket(plain, server_hostname=name)
         except ssl.SSLCertVerificationError as error:
             problem = f"the certificate of {fill('{name}')} cannot be verified: {error.verify_message.rstrip('.')}"
             raise UsageError(f"{problem}: {_remedy(error.verify_code)}") from None
@@ -78,13 +79,20 @@ class _TlsSocket(ssl.SSLSocket):
             raise BlockingIOError from None
 
 
+def _read(path: Path) -> bytes:
+    try:
+        return path.read_bytes()
+    except (FileNotFoundError, IsADirectoryError, NotADirectoryError):
+        raise UsageError(f"Tls(): there is no file {path}: pass a path that is relative to the declaration") from None
+    except PermissionError:
+        raise UsageError(f"Tls(): cannot load {path}: make it readable") from None
+
+
 @lru_cache
-def _context(ca: Path | None, cert: Path | None, key: Path | None, verify: bool) -> ssl.SSLContext:
+def _context(ca: Path | None, cert: Path | None, key: Path | None, verify: bool, _contents: object) -> ssl.SSLContext:
+    """The files' contents are part of the cache key, because a server may create a certificate at each start."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.sslsocket_class = _TlsSocket
-    for path in filter(None, (ca, cert, key)):
-        if not path.is_file():
-            raise UsageError(f"Tls(): there is no file {path}: pass a path that is relative to the declaration")
     try:
         if not verify:
             context.check_hostname = False
@@ -93,12 +101,12 @@ def _context(ca: Path | None, cert: Path | None, key: Path | None, verify: bool)
             context.load_verify_locations(ca)
         else:
             context.load_default_certs()
-    except (ssl.SSLError, PermissionError):
-        raise UsageError(f"Tls(): cannot load {ca}: pass a readable PEM certificate") from None
+    except ssl.SSLError:
+        raise UsageError(f"Tls(): cannot load {ca}: pass a PEM certificate") from None
     try:
         if cert:
             context.load_cert_chain(cert, key, password="")  # Without a password, OpenSSL would prompt for one.
-    except (ssl.SSLError, PermissionError):
+    except ssl.SSLError:
         raise UsageError(f"Tls(): cannot load {cert}: pass a PEM certificate and its unencrypted `key`") from None
     return context
 

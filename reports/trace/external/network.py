@@ -29,6 +29,7 @@ from ...traffic.observations import FileCall, Traffic
 from ...traffic.payloads import as_integers, format_payload, is_text
 from ...traffic.reassembly import Messages
 from ...traffic.rpc.decoder import Decoded
+from ...traffic.tls import describe_tls
 from ...traffic.transfer import LATE_NS, Disconnect, Transfer
 from . import refs
 from .refs import Ref
@@ -143,6 +144,10 @@ class Network:
     def event(self, ref: Ref, transfer: Transfer, offset: int, words: Collection[str]) -> Event:
         """Build an event. Shorten a long payload around `offset`, and a result set to rows with one of the `words`."""
         message = self._message(transfer, offset, words)
+        if transfer in self.messages.encrypted:  # Not in `content`, where all messages of one size would be equal.
+            message = replace(
+                message, data=describe_tls(self.messages.payload(transfer), message.size or transfer.size)
+            )
         details = dict(self._details(transfer))
         if ref.stage == "send":
             sends = (Send(transfer.dst, message),)

@@ -1,10 +1,11 @@
 """A failed warm-up of a declared store suggests only the remedies that fit its client and responses."""
 
 import re
+from dataclasses import replace
 
 import pytest
 
-from splitbrain import Http, Lines
+from splitbrain import Http, Lines, Tls
 from splitbrain.bench.runner.store_advice import FailedRequest, store_advice
 from splitbrain.systems.stores.exchange import Exchange
 
@@ -33,3 +34,10 @@ def failed_request(kind, meaning="unknown", is_of_missing_key=False, **response)
 def test_only_applicable_remedies_are_named(client, failure, remedies):
     advice = " ".join(store_advice(client, [failure], ()))
     assert re.findall(r"(?<=`)\w+|--\w+|AUTH|TLS", advice) == remedies
+
+
+@pytest.mark.parametrize(("tls", "remedies"), [(None, ["tls"]), (Tls(), ["cert"]), (Tls(cert="client.pem"), [])])
+def test_silent_servers_may_require_tls(tls, remedies):
+    failures = [failed_request(kind, has_response=False) for kind in ("read", "write")]
+    advice = " ".join(store_advice(replace(HTTP, tls=tls), failures, ()))
+    assert re.findall("`(tls|cert)", advice) == remedies

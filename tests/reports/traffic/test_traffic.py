@@ -9,6 +9,7 @@ from samples.handmade import MS, build
 
 from splitbrain.reports.traffic.observations import FileCall, Traffic
 from splitbrain.reports.traffic.payloads import as_integers, format_payload
+from splitbrain.reports.traffic.reassembly import Messages
 from splitbrain.reports.traffic.transfer import Transfer
 from splitbrain.reports.traffic.value_flow import ValueTracker
 
@@ -114,3 +115,13 @@ def test_bytes_that_had_another_meaning_before_the_write_are_not_followed() -> N
     assert not trail(Traffic([sent("n1", "n2", 5, b"term 157"), later]))
     assert trail(Traffic([sent("n1", "n2", 5, b"$157"), later]))
     assert not trail(Traffic([sent("n1", "n2", 11, b"7")]), value=7)
+
+
+@pytest.mark.parametrize(("greeting", "is_found"), [("16 0301 0200 01 0001fc 0303", False), ("16 0301 0000 00", True)])
+def test_ciphertext_is_not_searched_for_a_value(greeting: str, is_found: bool) -> None:
+    (write,) = build([(0, "write", 17, None, "ok", 10, 20)]).operations
+    request = Transfer(2, "c0", 7000, "c0", "n1", 6, 10 * MS, 10 * MS, False, b"put 17")
+    noise = sent("n1", "n2", 11, b"\x17\x03\x03\x00\x04\xe817\x9c")
+    traffic = Traffic([sent("n1", "n2", 1, bytes.fromhex(greeting)), request, noise])
+    tracker = ValueTracker(traffic, {"n1": [], "n2": []}, 100 * MS, decoded=Messages(traffic).searchable())
+    assert (noise in tracker.find_matches(write, "c0").sent) == is_found

@@ -1,10 +1,12 @@
 """Clients with TLS, against OpenSSL servers."""
 
+import gzip
 import socket
 import ssl
 import threading
 from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -13,9 +15,10 @@ from certificates import create_certificate
 from store_clients import Client
 from traced import needs_tracer
 
-from splitbrain import Fault, Http, Refused, Tls, Unknown, UsageError, run
+from splitbrain import Fault, Http, Lines, Redis, Refused, Tls, Unknown, UsageError, run
 from splitbrain.support.units import SECOND
 
+HTTP = Http(write="PUT /{key}/{value}", read="GET /{key}")
 OK = b"HTTP/1.1 204 X\r\n\r\n"
 DECLARATION = """
 from splitbrain import Http, Tls
@@ -25,6 +28,7 @@ from sealed_stores import declare
 tls = Tls(ca={pem!r}, server_name="n1.test")
 client = Http(write="PUT /{{key}}/{{value}}", read="GET /{{key}}", headers={{"Token": TOKEN}}, tls=tls)
 system = declare("unsealed " + {pem!r}, client=client, set_up=None, after_start=None)
+forgets = declare("unsealed forgets " + {pem!r}, client=client, set_up=None, after_start=None)
 """
 
 
@@ -45,12 +49,12 @@ class Servers:
         return client_end
 
     @contextmanager
-    def client(self, **settings: Any) -> Iterator[Client]:
+    def client(self, protocol: Any = HTTP, **settings: Any) -> Iterator[Client]:
         for name in settings.keys() & {"ca", "cert", "key"}:
             settings[name] = settings[name] and self._folder / settings[name]
         tls = Tls(**{"ca": self._folder / "{name}.crt", "server_name": "{name}.test"} | settings)
         try:
-            with closing(Client(Http(write="PUT /{key}/{value}", read="GET /{key}", tls=tls), self.dial)) as client:
+            with closing(Client(replace(protocol, tls=tls), self.dial)) as client:
                 yield client
         finally:
             for thread in self.threads:
@@ -76,11 +80,22 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return path
 
 
-def test_a_connection_is_reused_and_a_lost_response_is_unknown(folder: Path) -> None:
-    servers = Servers(folder, OK, OK)
-    with servers.client() as client:
+@pytest.mark.parametrize(
+    ("protocol", "ok"),
+    [(HTTP, OK), (Redis(), b"+OK\r\n"), (Lines(write="set {key} {value}", read="get {key}"), b"OK\n")],
+)
+def test_a_connection_is_reused_and_a_lost_response_is_unknown(folder: Path, protocol: Any, ok: bytes) -> None:
+    servers = Servers(folder, ok, ok)
+    with servers.client(protocol) as client:
         assert [client("write", value) for value in (1, 2, 3)] == [None, None, Unknown]
     assert (len(servers.threads), len(servers.requests)) == (1, 3)
+
+
+def test_a_server_may_create_a_new_certificate_at_each_start(tmp_path: Path) -> None:
+    for _ in range(2):
+        create_certificate(tmp_path, "n1")
+        with Servers(tmp_path, OK).client() as client:
+            assert client("write", 1) is None
 
 
 @pytest.mark.parametrize("received", [b"", b"HTTP/1.1 400 not TLS\r\n\r\n"])
@@ -157,3 +172,13 @@ def test_a_simulated_run_replays_exactly(declaration: str, monkeypatch: pytest.M
 def test_the_simulated_date_decides_whether_a_certificate_is_valid(declaration: str) -> None:
     with pytest.raises(UsageError, match=r"certificate has expired: the run's clock shows 2099-01-01.*--date"):
         run(declaration, faults="none", seed=1, date="2099-01-01")
+
+
+@needs_tracer
+@pytest.mark.slow
+def test_a_trace_omits_the_ciphertext(declaration: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delenv("SPLITBRAIN_DATE")
+    kill = Fault(unit=0, family="kill", on="n1", at=SECOND, lasts=SECOND)
+    result = run(f"{declaration}:forgets", tmp_path / "run", schedule=[kill], time="4s", seed=1, trials=False)
+    trace = gzip.decompress((result.directory / "trace.json.gz").read_bytes()).decode()
+    assert [text in trace for text in ("TLS handshake", "TLS data", "17 03 03")] == [True, True, False]
