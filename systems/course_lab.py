@@ -2,6 +2,8 @@
 
 from dataclasses import dataclass
 
+from splitbrain.errors import UsageError
+
 
 @dataclass(frozen=True, kw_only=True)
 class CourseLab:
@@ -26,3 +28,8 @@ class CourseLab:
     unfinished: tuple[str, ...] = ()
     churn_share: float = 6
     suspension_share: float = 0.5
+
+    def __post_init__(self) -> None:
+        for name in ("churn_share", "suspension_share"):
+            if not (isinstance(share := getattr(self, name), int | float) and share >= 0):
+                raise UsageError(f"CourseLab: {name} is {share!r}: expected a number of at least 0")

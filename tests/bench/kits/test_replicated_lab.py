@@ -1,0 +1,97 @@
+"""Each mistake in the replicating stand-in fails a written schedule, which the correct version passes.
+
+The winner of an election is random, so a schedule repeats its steps until a miss is very unlikely with any seed.
+"""
+
+import json
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+from typing import NamedTuple
+
+import pytest
+from replicated_lab import MISTAKES, build
+from traced import needs_tracer
+
+from splitbrain import Scene
+
+pytestmark = [pytest.mark.skipif(not shutil.which("go"), reason="needs Go"), needs_tracer, pytest.mark.slow]
+
+# Another process runs the test, because the declarations of all copies have the same module names.
+PROGRAM = """
+import json
+from splitbrain import Outline, Plan, Scene, Test, run
+
+plan = Plan([], Outline("10s"), walk={steps})
+options = dict(maxraftstate="{maxraftstate}")
+result = run(Test("splitbrain_{lab}.py", seed=1, clients=5, keys=8, plan=plan, options=options, stop_on_violation=True))
+print(json.dumps([result.grade, result.record.sentence]))
+"""
+ALL_SERVED = 14  # The packets after which every client has its response.
+
+
+class Schedule(NamedTuple):
+    steps: list[Scene]
+    symptoms: tuple[str, ...]
+    lab: str = "raft"
+    maxraftstate: int = -1
+
+
+SCHEDULES = {
+    # The voter restarts before the winner's first entry. The old leader returns, and asks for a vote in the same term.
+    "unsaved-vote": Schedule(
+        [Scene(writes=1), Scene(writes=1, restarts="absent"), Scene(restarts="all", loses_power=True)] * 12,
+        ("one-leader-per-term",),
+    ),
+    # Figure 8: two leaders get different entries. The first spreads its entry, and then the second overwrites it.
+    "old-term-commit": Schedule(
+        [
+            Scene(writes=1, packets=ALL_SERVED, stranded=1, keeps_clients=True),
+            Scene(stranded=1, keeps_clients=True),
+            Scene(packets=8, keeps_clients=True),
+        ]
+        * 4,
+        ("log-agreement",),
+        lab="raft_library",
+    ),
+    # An overtaken request removes committed entries from the follower, just before it takes over.
+    "truncation-without-conflict": Schedule(
+        [Scene(writes=1, packets=8, message_faults=["delay"])] * 30, ("not linearizable", "out of range")
+    ),
+    # Responses are lost, and the retries reach servers that have restarted from a snapshot.
+    "snapshot-without-duplicate-table": Schedule(
+        [Scene(writes=1, packets=ALL_SERVED, message_faults=["loss"], restarts="all", loses_power=True)] * 8,
+        ("duplicate append",),
+        maxraftstate=1,
+    ),
+    # An old leader accepts requests, returns, and applies its successor's entries at their indexes.
+    "reused-index": Schedule(
+        [Scene(writes=1, packets=ALL_SERVED), Scene(writes=1, packets=4, leaves="follower")] * 4, ("not linearizable",)
+    ),
+    # Clients read at the old leader after a write at the new one.
+    "local-read": Schedule([Scene(writes=1, packets=ALL_SERVED)] * 3, ("stale read",)),
+}
+
+
+def verdict(project: Path, schedule: Schedule, mistake: str | None) -> list[str]:
+    build(project, schedule.lab, mistake)
+    command = [sys.executable, "-c", PROGRAM.format(**schedule._asdict())]
+    return json.loads(subprocess.check_output(command, cwd=project))
+
+
+@pytest.mark.long_except("old-term-commit")
+@pytest.mark.sample
+@pytest.mark.parametrize("mistake", MISTAKES)
+def test_a_mistake_fails_its_schedule(tmp_path: Path, mistake: str) -> None:
+    grade, sentence = verdict(tmp_path, SCHEDULES[mistake], mistake)
+    assert grade in ("invalid", "crashed"), sentence
+    assert any(symptom in sentence for symptom in SCHEDULES[mistake].symptoms), sentence
+
+
+@pytest.mark.long_except("local-read")
+@pytest.mark.sample
+@pytest.mark.parametrize("mistake", MISTAKES)
+def test_the_correct_version_passes_each_schedule(tmp_path: Path, mistake: str) -> None:
+    grade, sentence = verdict(tmp_path, SCHEDULES[mistake], None)
+    assert grade == "valid", sentence
