@@ -40,7 +40,7 @@ OPTION_KEYWORDS = {KEYWORD_OF_FIELD.get(name, name) for name, option in OPTIONS.
 IN_FULL = {
     "Run and check": ("run", "verify", "seeds", "check", "load"),
     "Describe a test": ("Test", "Request", "Fault", "Trigger"),
-    "Declare a system": ("store", "Response", "Secrets", "Tls", "service", "external", "Tolerance"),
+    "Declare a system": ("store", "Response", "Tls", "service", "external", "Tolerance"),
     "Write a protocol": (
         *("System", "Deployment", "FaultModel", "Node", "ClientNode", "Context", "Storage", "Message", "Monitor"),
         "Bug",

@@ -98,7 +98,6 @@ if TYPE_CHECKING:
     from .systems.node import Message as Message
     from .systems.node import Node as Node
     from .systems.node import Storage as Storage
-    from .systems.set_up_secrets import Secrets as Secrets
     from .systems.stores.command import Command as Command
     from .systems.stores.declare import store as store
     from .systems.stores.http import Http as Http
@@ -159,7 +158,6 @@ _MODULES = {
     "systems.external.declare": ("external",),
     "systems.node": ("ClientNode", "Context", "Message", "Node", "Storage"),
     "bench.runtimes.services.declare": ("service",),
-    "systems.set_up_secrets": ("Secrets",),
     "systems.stores.command": ("Command",),
     "systems.stores.declare": ("store",),
     "systems.stores.http": ("Http",),
@@ -202,7 +200,6 @@ _LATER = {
     "Recorder",
     "Redis",
     "Response",
-    "Secrets",
     "store",
     "verify",
 }

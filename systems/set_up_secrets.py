@@ -1,5 +1,6 @@
 """The values that `set_up` returns for the clients, such as a token that the cluster has generated."""
 
+from collections.abc import Mapping
 from typing import Any, NoReturn
 
 from splitbrain.errors import UsageError
@@ -10,28 +11,17 @@ class MissingSecretError(UsageError):
 
 
 class Secrets(dict[str, Any]):
-    """A dictionary that `set_up` returns for the clients, as in `Secrets(token=token)`.
-
-    Requests have `{secrets.token}`, and functions have `site.secrets["token"]`. Saved runs show asterisks instead.
-
-    Args:
-        values: Strings, bytes or numbers, or lists or dictionaries of them.
-    """
-
-    def __init__(self, /, **values: Any) -> None:
-        for name, value in values.items():
-            if not _is_plain(value):  # An object such as a connection cannot leave its process.
-                raise UsageError(f"Secrets(): {name} is not plain data: pass a string, bytes or a number")
-        super().__init__(values)
+    """The type of `Site.secrets`."""
 
     def __missing__(self, name: str) -> NoReturn:
-        advice = f"choose from {', '.join(self)}" if self else f"return splitbrain.Secrets({name}=…) before its use"
+        advice = f"choose from {', '.join(self)}" if self else "return it in a dictionary, and use it only afterwards"
         raise MissingSecretError(f"set_up has not returned the secret {name!r}: {advice}")
 
 
 def secrets_in(returned: object) -> Secrets:
-    """Ignore other results: `set_up=lambda site: create_table(site).json()` returns a dictionary by accident."""
-    return returned if isinstance(returned, Secrets) else Secrets()
+    """Return the plain data in the result of `set_up`. Objects such as a connection cannot leave their process."""
+    entries = returned.items() if isinstance(returned, Mapping) else ()
+    return Secrets({name: value for name, value in entries if type(name) is str and _is_plain(value)})
 
 
 def _is_plain(value: Any) -> bool:

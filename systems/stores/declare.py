@@ -90,7 +90,7 @@ def store(
         bootstrap: Extra arguments for the first start of the first server.
         join: Extra arguments for the first start of the other servers, which then start one by one.
         set_up: A function that is called with the first server's `Site` once all servers listen. It is called again
-            if it raises OSError, Refused or Unknown. If it returns `Secrets(token=token)`, requests have
+            if it raises OSError, Refused or Unknown. If it returns `{"token": token}`, requests have
             `{secrets.token}`, and functions and client classes have `site.secrets["token"]`.
         after_start: A function that is called with each server's `Site` after `set_up`, and after each restart once
             the server listens. It is called again if it fails.

@@ -4,7 +4,7 @@ import sys
 from dataclasses import replace
 from typing import Any
 
-from splitbrain import Adapter, Http, Refused, Secrets, Site, System, Unknown, external, store
+from splitbrain import Adapter, Http, Refused, Site, System, Unknown, external, store
 
 COMMAND = f"{sys.executable} -S sealed_server.py {{address}} {{port}}"
 CLIENT = Http(
@@ -26,8 +26,8 @@ def request(site: Site, line: str, token: str = "none") -> str:
     return body
 
 
-def initialize(site: Site) -> Secrets:
-    return Secrets(token=request(site, "PUT /init"))
+def initialize(site: Site) -> dict[str, Any]:
+    return {"token": request(site, "PUT /init")}
 
 
 def unseal(site: Site) -> None:
@@ -80,10 +80,10 @@ class Sealed(Adapter):
         return plain.database.commands(site)
 
 
-def initialize_and_unseal(site: Site) -> Secrets:
+def initialize_and_unseal(site: Site) -> dict[str, Any]:
     secrets = initialize(site)
     unseal(replace(site, secrets=secrets))
-    return secrets
+    return {**secrets, "not plain data": sys.stdout}
 
 
 def declare(flags: str = "", **arguments: Any) -> System:
@@ -101,7 +101,6 @@ complains = declare(after_start=unseal_and_complain)
 never_unsealed = declare(after_start=refuse)
 not_unsealed = declare(after_start=None)
 misspelled = declare(client=replace(CLIENT, headers={"Token": "{secrets.tokn}"}))
-returns_a_dict = declare(set_up=lambda site: dict(initialize(site)))
 buggy = declare(after_start=lambda site: site.tokn)
 forgets = declare("forgets", admin={"rotate": refuse, "ping": "PUT /unseal?{secrets.token}"})
 crashes = declare("crashes")

@@ -12,6 +12,7 @@ from splitbrain.systems.stores.exchange import MAX_TEXT_CHARACTERS, Exchange
 
 # Matches `n2`, `-1` or `10.0.0.1` as one word. A trailing "…" marks text that was abbreviated.
 _WORD: Final = re.compile(r"-?\w+(?:[-.]\w+)*…?")
+_MASKED_SECRET: Final = re.compile(r"\*{6,}")
 
 
 class Form(NamedTuple):
@@ -40,6 +41,8 @@ def form_of(exchange: Exchange) -> tuple[Form, tuple[str, ...]]:
     if exchange.meaning == "value":  # A corrupt value does not change the form.
         escaped = json.dumps(exchange.value)[1:-1]
         text = text.replace(exchange.value, "0").replace(escaped, "0")
+    # If `set_up` returned one server's address, responses with that address must keep the form of the others.
+    text = _MASKED_SECRET.sub("secret1", text)
     # Remove any literal "#", so that each one in the form stands for a variable.
     text = _WORD.sub(mask, text.replace("#", " "))
     text = text.replace("=", "")  # The padding of Base64 varies with the length.

@@ -80,7 +80,7 @@ def set_up(database: Adapter, site: Site) -> StepResult:
     if isinstance(of_group, str):
         return of_group
     of_system = _attempt("set_up", database, site)
-    return of_system if isinstance(of_system, str) else Secrets(**of_group | of_system)
+    return of_system if isinstance(of_system, str) else Secrets(of_group | of_system)
 
 
 def differences(database: Adapter, sites: Sequence[Site]) -> str:

@@ -14,7 +14,7 @@ from http.client import HTTPConnection
 from pathlib import Path
 from typing import Any
 
-from splitbrain import Http, Refused, Secrets, Site, Tls, Unknown, store
+from splitbrain import Http, Refused, Site, Tls, Unknown, store
 
 CERTIFICATE = Path(__file__).with_name("vault.crt")
 CONFIG = """
@@ -58,9 +58,9 @@ def request(site: Site, method: str, path: str, **body: object) -> Any:
     return json.loads(text or "{}")
 
 
-def initialize(site: Site) -> Secrets:
+def initialize(site: Site) -> dict[str, str]:
     response = request(site, "PUT", "sys/init", secret_shares=1, secret_threshold=1)
-    return Secrets(token=response["root_token"], unseal_key=response["keys"][0])
+    return {"token": response["root_token"], "unseal_key": response["keys"][0]}
 
 
 def unseal(site: Site) -> None:

@@ -22,10 +22,12 @@ from sealed_server import TOKEN
 from traced import needs_tracer
 
 from splitbrain import Fault, run
+from splitbrain.bench.checking.responses.forms import form_of
 from splitbrain.bench.runtimes.actions import Completed, Crashed
 from splitbrain.bench.runtimes.adapters.secret_mask import SecretMask
 from splitbrain.reports.model.record import Finding
 from splitbrain.support.units import SECOND
+from splitbrain.systems.stores.exchange import Exchange
 from splitbrain.systems.stores.values import from_store
 
 FAULTS = [Fault(unit=0, family="kill", on="n1", at=SECOND, lasts=SECOND)]
@@ -33,11 +35,10 @@ FRAGMENTS = [TOKEN[start : start + 12].encode() for start in range(len(TOKEN) - 
 READS_TOKEN_FILE = """
 from pathlib import Path
 from sealed_stores import declare
-from splitbrain import Secrets
 
 def set_up(site):
     Path(__file__).with_name("settings.txt").read_text()
-    return Secrets(token=Path(__file__).with_name("bootstrap.txt").read_text())
+    return {"token": Path(__file__).with_name("bootstrap.txt").read_text()}
 
 system = declare("crashes", set_up=set_up)
 """
@@ -47,6 +48,15 @@ def mask_of(**secrets: object) -> SecretMask:
     mask = SecretMask()
     mask.add(secrets)
     return mask
+
+
+def test_masking_keeps_equal_responses_equal_and_errors_distinct() -> None:
+    mask = mask_of(status="success", leader="10.0.0.1")
+    texts = ("success at 10.0.0.1", "success at 10.0.0.2", "success at 10.0.0.12", "failure at 10.0.0.1")
+    write = {"operation": 0, "kind": "write", "key": "x", "server": "n1", "request": "", "meaning": "ok"}
+    *successes, failure = (form_of(mask.apply(Exchange(**write, text=text)))[0] for text in texts)
+    assert len(set(successes)) == 1
+    assert failure not in successes
 
 
 def layers_of(data: bytes) -> Iterator[bytes]:

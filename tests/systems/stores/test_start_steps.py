@@ -11,7 +11,7 @@ from sealed_stores import CLIENT, Sealed, declare, unseal
 from store_clients import site_of
 from traced import needs_namespaces, needs_tracer, require
 
-from splitbrain import ContractError, Fault, Secrets, SplitbrainError, UsageError, external, run
+from splitbrain import ContractError, Fault, SplitbrainError, UsageError, external, run
 from splitbrain.reports.model.pass_rule import blocks_pass
 from splitbrain.support.units import SECOND
 from splitbrain.systems.set_up_secrets import secrets_in
@@ -39,11 +39,9 @@ def test_a_malformed_declaration_is_refused(arguments: dict[str, Any], message: 
         declare(**arguments)
 
 
-def test_only_declared_secrets_count() -> None:
-    assert [secrets_in(other) for other in (None, False, "done", {"status": "success"}, sys.stdout)] == [{}] * 5
-    assert secrets_in(Secrets(keys=["a", {"b": 1}])) == {"keys": ["a", {"b": 1}]}
-    with pytest.raises(UsageError, match="files is not plain data"):
-        Secrets(files=[sys.stdout])
+def test_only_plain_data_in_a_mapping_becomes_a_secret() -> None:
+    assert [secrets_in(other) for other in (None, False, "done", [("a", "b")], sys.stdout)] == [{}] * 5
+    assert secrets_in({"keys": ["a", {"b": 1}], "files": [sys.stdout], 1: "a"}) == {"keys": ["a", {"b": 1}]}
 
 
 def test_systems_that_share_an_adapter_have_their_own_steps() -> None:
@@ -102,7 +100,6 @@ class TestRuns:
         [
             ("never_unsealed", r"after_start did not succeed on n1 within 3 s: Refused: not with \*+ "),
             ("not_unsealed", r"sealed for \*+'"),
-            ("returns_a_dict", r"return splitbrain.Secrets\(token=…\)"),
             ("buggy", "after_start for n1 raised AttributeError"),
             ("misspelled", "^set_up has not returned the secret 'tokn': choose from token$"),
         ],
