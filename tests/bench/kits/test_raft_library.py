@@ -11,10 +11,11 @@ import pytest
 from replicated_lab import STAND_INS
 from traced import needs_tracer
 
-from splitbrain import UsageError
+from splitbrain import SECOND, UsageError, load
 from splitbrain.bench.cli.new import command as new
 from splitbrain.bench.kits import labrpc
 from splitbrain.bench.kits.go_source import methods_in
+from splitbrain.bench.storage.run_directory import read_record
 
 Edits = dict[str, str]
 
@@ -246,3 +247,39 @@ class TestRuns:
         copy_stand_in(tmp_path, WITHOUT_TIMEOUT | edits)
         code, output = run(tmp_path, "raft", [fault] if fault else [], "--time 14s --rate 8 -o maxraftstate=1")
         assert code == 0, output
+
+    def test_skipped_time_does_not_block_a_handler(self, tmp_path: Path) -> None:
+        """The applier is slow, so handlers are open during the skips."""
+        copy_stand_in(tmp_path, WITHOUT_TIMEOUT | {SEND: f"time.Sleep(50 * time.Millisecond); {SEND}"})
+        skips = [
+            {"family": "idle", "on": "all", "at": f"{at}ms", "lasts": "1ms", "delay": "1m"}
+            for at in range(500, 3000, 400)
+        ]
+        code, output = run(tmp_path, "raft", skips, "--time 3s --rate 100")
+        assert code == 0, output
+        assert read_record(tmp_path / "runs/latest").faults_begun == len(skips)
+
+    def test_a_suspended_thread_does_not_block_a_handler(self, tmp_path: Path) -> None:
+        copy_stand_in(tmp_path, WITHOUT_TIMEOUT)
+        site = "stall: in course/raft.(*Raft).applyAfter, before runtime.chansend1"
+        point = {"moment": "point", "type": site, "node": "primaries"}
+        stall = {"family": "stall", "on": "trigger", "at": point, "lasts": "8s"}
+        code, output = run(tmp_path, "raft", [stall], "--time 12s --rate 5")
+        assert code == 0, output
+        operations = load(tmp_path / "runs/latest").operations
+        assert any(op.completed - op.invoked > 7 * SECOND for op in operations if op.outcome == "ok")
+
+    def test_a_retry_storm_is_throttled_but_other_calls_are_not(self, tmp_path: Path) -> None:
+        """Each heartbeat starts an endless loop. Without taking turns, they would make over 10,000 calls."""
+        loop = """go func() {
+            for {
+                rf.peers[(rf.me+1)%3].Call("Raft.AppendEntries", &AppendEntriesArgs{}, &AppendReply{})
+                println("retry")
+            }
+        }()"""
+        pause = "time.Sleep(heartbeatInterval)"
+        code, output = run(copy_stand_in(tmp_path, {pause: f"{loop}; {pause}"}), "raft", [], "--servers 3 --time 4s")
+        assert code == 0, output
+        assert "leaders checked in 1 term" in output
+        retries = sum(log.read_text().count("retry") for log in tmp_path.glob("runs/latest/nodes/*.log"))
+        assert 50 < retries < 1000

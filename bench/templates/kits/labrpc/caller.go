@@ -59,16 +59,23 @@ func Ends(group int) (result []*labrpc.ClientEnd) {
 type remote struct {
 	endpoint    string
 	idle        chan *connection
-	raftLimiter rateLimiter
+	raftLimiter stormLimiter
 }
 
 func (r *remote) call(method string, args []byte) (reply []byte, ok bool) {
-	if strings.HasPrefix(method, "Raft.") {
-		noteRaftActivity()
-		time.Sleep(r.raftLimiter.delay(raftInterval))
-	} else {
+	if !strings.HasPrefix(method, "Raft.") {
 		time.Sleep(clerkLimiter.delay(clerkInterval))
+		return r.callNow(method, args)
 	}
+	noteRaftActivity()
+	r.raftLimiter.run(raftInterval, args, func() bool {
+		reply, ok = r.callNow(method, args)
+		return ok
+	})
+	return reply, ok
+}
+
+func (r *remote) callNow(method string, args []byte) (reply []byte, ok bool) {
 	disk.save()
 	start := time.Now()
 	silentSince.LoadOrStore(r.endpoint, start)
