@@ -94,7 +94,8 @@ class GoProject:
         host: Sequence[str],
         additions: Mapping[str, str] = {},
         *,
-        reports_roles: bool = False,
+        labs_with_roles: Sequence[str] = (),
+        partitions_reject: bool = False,
         **values: str,
     ) -> Installation:
         """Render a kit. Each lab gets its own program, so that an unfinished lab cannot break another's build.
@@ -111,7 +112,8 @@ class GoProject:
         files = {self.root / path: render(template, **values) for path, template in {**sources, **additions}.items()}
         build = self._build_command(prefix)
         files[Path("splitbrain_go.py")] = _render_python(
-            "go/settings.py", {"reports_roles": reports_roles, "build": build}
+            "go/settings.py",
+            {"labs_with_roles": labs_with_roles, "partitions_reject": partitions_reject, "build": build},
         )
         commands = []
         declarations = {}

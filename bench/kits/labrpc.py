@@ -30,6 +30,7 @@ ANNOTATIONS: Final = {
 """Since 2026, a solution's calls to `tester.Annotate` go to another process."""
 WITH_SNAPSHOTS: Final = {"threshold": 1000}
 WITHOUT_SNAPSHOTS: Final = {"threshold": -1}
+LABS_WITH_ROLES: Final = ("raft_library", "raft", "sharded")
 
 
 def detect(project: Path) -> Installation | None:
@@ -70,7 +71,9 @@ def _versioned(go: GoProject) -> Installation | None:
         additions |= ANNOTATIONS
     copy = "Checkpoint" if "Persister) Checkpoint(" in tester else "Copy"
     persister = {"persister_package": "tester1", "persister_copy": copy}
-    return go.installation(prefix, library + services, host, additions, reports_roles=bool(library), **persister)
+    return go.installation(
+        prefix, library + services, host, additions, labs_with_roles=LABS_WITH_ROLES if library else (), **persister
+    )
 
 
 def _classic(go: GoProject) -> Installation | None:
@@ -90,7 +93,9 @@ def _classic(go: GoProject) -> Installation | None:
     if prefix is None or not (library or services):
         return None
     persister = {"persister_package": "raft", "persister_copy": "Copy"}
-    return go.installation(prefix, library + services, HOST, END, reports_roles=bool(library), **persister)
+    return go.installation(
+        prefix, library + services, HOST, END, labs_with_roles=LABS_WITH_ROLES if library else (), **persister
+    )
 
 
 def _library(go: GoProject, package: str) -> list[Lab]:

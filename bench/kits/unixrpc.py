@@ -33,7 +33,13 @@ def detect(project: Path) -> Installation | None:
             prefixes.append(prefix)
     if not labs:
         return None
-    return go.installation(prefixes[0] if prefixes else _library_prefix(go), labs, host=["unixrpc/throttle_linux.go"])
+    return go.installation(
+        prefixes[0] if prefixes else _library_prefix(go),
+        labs,
+        host=["unixrpc/throttle_linux.go"],
+        labs_with_roles=["primary_backup"] if _can_query_views(go) else [],
+        partitions_reject=True,
+    )
 
 
 KIT: Final = Kit(
@@ -74,14 +80,18 @@ def _library_prefix(go: GoProject) -> str:
     return "" if root.name == "src" else "../"
 
 
-def _with_roles(go: GoProject, lab: Lab) -> Lab:
-    """Let the view server's host report the primary, if it has the handout's `Get` handler."""
+def _can_query_views(go: GoProject) -> bool:
+    """Whether the view server has the handout's `Get` handler."""
     handler = go.methods("viewservice", "ViewServer").get("Get")
-    has_handler = handler is not None and handler.is_handler and handler.parameters[0].endswith("*GetArgs")
+    return handler is not None and handler.is_handler and handler.parameters[0].endswith("*GetArgs")
+
+
+def _with_roles(go: GoProject, lab: Lab) -> Lab:
+    """Let the view server's host report the primary, if it can."""
+    has_handler = _can_query_views(go)
     start = "viewservice.StartServer(host.Endpoint)"
     return replace(
         lab,
-        settings={**lab.settings, "reports_roles": has_handler},
         values={"start_view_server": f"go watchViews({start})" if has_handler else start},
         sources=["unixrpc/roles.go"] if has_handler else [],
     )

@@ -18,6 +18,7 @@ from splitbrain import (
 
 PROJECT = Path(__file__).resolve().parent
 BUILD = "@@build@@"  # Run this after each change.
+LABS_WITH_ROLES = "@@labs_with_roles@@"  # Their hosts report the leader.
 
 
 def few(servers: int) -> int:
@@ -48,10 +49,8 @@ def lab(
     groups: dict[str, Group],
     *,
     has_append: bool = True,
-    maxraftstate: int | None = None,
+    maxraftstate: int | tuple[str, ...] | None = None,
     unfinished: Sequence[str] = (),
-    reports_roles: bool = "@@reports_roles@@",
-    partitions_reject: bool = False,
     **settings: object,
 ) -> System:
     """Declare a lab. `settings` are further arguments of `store`.
@@ -59,6 +58,8 @@ def lab(
     `maxraftstate` is the default snapshot threshold in bytes. Searches also try lower
     ones, unless it is -1, which turns snapshots off.
     """
+    if isinstance(maxraftstate, tuple):  # Declarations of 0.10 list the default first.
+        maxraftstate = int(maxraftstate[0])
     clerk = Process(
         command="{host} -role clerk -number {client} {endpoints}",
         read="get {key}",
@@ -87,8 +88,8 @@ def lab(
         defaults={"clients": 3, "rate": 15, "time": 10 * SECOND},
         lab=CourseLab(
             framework=FRAMEWORK,
-            reports_roles=reports_roles,
-            partitions_reject=partitions_reject,
+            reports_roles=name in LABS_WITH_ROLES,
+            partitions_reject="@@partitions_reject@@",
             unfinished=tuple(unfinished),
         ),
         **settings,

@@ -7,6 +7,5 @@ system = lab(
     "paxos",
     {"server": Group()},
     has_append="@@has_append@@",
-    partitions_reject=True,
     durable=False,  # The lab keeps nothing on disk, so servers are not restarted.
 )

@@ -6,6 +6,5 @@ from splitbrain_go import lab
 system = lab(
     "paxos_library",
     {"server": Group()},
-    partitions_reject=True,
     durable=False,  # The lab keeps nothing on disk, so servers are not restarted.
 )

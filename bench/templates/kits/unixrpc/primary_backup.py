@@ -7,8 +7,6 @@ system = lab(
     "primary_backup",
     {"view": Group(1, clients=False, tolerance=Tolerance()), "kv": Group(3)},
     has_append="@@has_append@@",
-    reports_roles="@@reports_roles@@",
-    partitions_reject=True,
     durable=False,  # The lab keeps nothing on disk, so servers are not restarted.
     liveness=None,  # The lab may stop for good if the primary and the backup seem dead.
 )

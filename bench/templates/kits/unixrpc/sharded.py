@@ -16,6 +16,5 @@ system = lab(
         "admin": Group(1, clients=False, tolerance=Tolerance()),
     },
     has_append="@@has_append@@",
-    partitions_reject=True,
     durable=False,  # The lab keeps nothing on disk, so servers are not restarted.
 )
