@@ -15,6 +15,7 @@ class CourseLab:
             matches the end of a path. Reports leave out this code.
         reports_roles: Whether the hosts report each change of their role, so that faults can target the leader.
         partitions_reject: Whether every simulated partition rejects connections, even in a written schedule.
+        replaces_clients: Whether a timeout kills the client. Otherwise it keeps retrying, and its next request waits.
         unfinished: The parts of the lab that are not tested, such as `"snapshots"`. A pass names them in a caveat.
         churn_share: The work that a search spends on quorum churn, relative to random faults.
         suspension_share: The same for thread suspension. Crash points get none, because only the kit writes files.
@@ -23,6 +24,7 @@ class CourseLab:
     framework: tuple[str, ...] = ()
     reports_roles: bool = False
     partitions_reject: bool = False
+    replaces_clients: bool = True
     unfinished: tuple[str, ...] = ()
     churn_share: float = 6
     suspension_share: float = 0.5

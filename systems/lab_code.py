@@ -13,6 +13,12 @@ _ERROR: Final = re.compile(r"^(panic|fatal error): .*", re.MULTILINE)
 _FRAME: Final = re.compile(r"([^\s/]+)\([^()]*\)\n\t(.+\.go):(\d+)")
 """Captures the function, path and line number from the two lines of a frame."""
 _STANDARD_LIBRARY: Final = re.compile(r"(^|/src/)(encoding|internal|log|net|reflect|runtime|sync|time)/")
+_DSLABS_SOLUTION_FRAME: Final = re.compile(r"^\tat dslabs\.(?!framework\.)", re.MULTILINE)
+
+
+def has_solution_frame(output: str, lab: CourseLab) -> bool:
+    """Whether the output has a Go panic or a Java stack trace that passes through the solution's code."""
+    return bool(solution_stack(output, lab) or _DSLABS_SOLUTION_FRAME.search(output))
 
 
 def is_framework(path: str, lab: CourseLab | None) -> bool:

@@ -41,6 +41,7 @@ class RuntimeFindings(Struct, frozen=True):
     runtime_reason: "tuple[Grade, str] | None" = None
     interrupted: str = ""
     is_overloaded: bool = False
+    had_faults: bool = True
 
 
 UNFINISHED: Final = RuntimeFindings(
@@ -86,7 +87,9 @@ def findings_in(record: "RunRecord", *, has_other_checkers: bool) -> RuntimeFind
         reason = record.grade, record.sentence
     elif has_other_checkers and record.grade in ("invalid", "unknown"):
         reason = record.grade, f"according to the run's own checkers: {record.sentence}"
-    return RuntimeFindings(record.findings, record.liveness, record.crashes, reason)
+    return RuntimeFindings(
+        record.findings, record.liveness, record.crashes, reason, had_faults=bool(record.faults_begun)
+    )
 
 
 def is_cut_short(record: "RunRecord") -> bool:
@@ -120,7 +123,8 @@ def _grade_failure(verdicts: Sequence[Verdict], run: RuntimeFindings) -> "tuple[
         location = "" if finding.is_check else f" at {finding.node}"
         violations.append(f"{finding.title}{location}: {finding.sentence}")
     if run.liveness is not None and run.liveness.promised and not run.liveness.met:
-        violations.append(f"no recovery after the faults: {run.liveness.sentence}")
+        failure = "no recovery after the faults" if run.had_faults else "no service, even without faults"
+        violations.append(f"{failure}: {run.liveness.sentence}")
     if not violations:
         return None
     more = len(violations) - 1

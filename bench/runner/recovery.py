@@ -36,6 +36,7 @@ from ..definition.generators import After, Each, Request
 from ..definition.recorded_walk import is_reduced
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload
+from .controllers.plan_clock import NEVER
 from .faults_after_heal import Absence, ProbesByThread, attempt_timeout, is_stranded, plan_probes
 from .liveness import AnyClientProbes, Probes
 from .patient_clients import ExtendedTimeouts
@@ -47,6 +48,7 @@ from .requests.keyed_probes import KeyedProbes
 
 PROGRAM_ATTEMPTS: Final = 3
 """A test program that hangs after the heal is stopped early enough to leave time for this many attempts."""
+REPLACED_CLIENTS: Final = "unlike in the course, clerks that time out are replaced: check if a server waits for one"
 
 
 class Recovery:
@@ -96,6 +98,8 @@ class Recovery:
             test.rules.ends_stuck_recovery and system.fault_model.foreign and self.promised is not None
         )
         self._is_lab = system.lab is not None
+        self._replaces_lab_clients = system.lab is not None and system.lab.replaces_clients
+        self._first_unfinished_at = NEVER
         self._slow = _only_final(calls) if test.requests else set()
         self._key_reads = key_reads if test.rules.reads_every_key and not test.requests else ()
         self._keyed: KeyedProbes | None = None
@@ -125,6 +129,7 @@ class Recovery:
         if self._final_writes is not None:
             self._final_writes.record(thread, op, completion)
         if completion.outcome != "ok":
+            self._first_unfinished_at = min(self._first_unfinished_at, completion.time)
             return
         self.succeeded_functions.add(op.f)
         if self._runs_programs:
@@ -232,6 +237,8 @@ class Recovery:
             reason = writes.reason
         else:
             return None
+        if self._replaces_lab_clients and since is not None and self._first_unfinished_at <= since:
+            notes.append(REPLACED_CLIENTS)
         return Liveness(
             promised=True,
             met=False,

@@ -68,7 +68,14 @@ def record_of(
     runtime_reason = run.runtime.inconclusive_reason
     findings = _counted_findings(metrics, checked)
     observed = RuntimeFindings(
-        findings, summary.liveness, summary.crashes, inconclusive_reason, runtime_reason, interrupted, run.is_overloaded
+        findings,
+        summary.liveness,
+        summary.crashes,
+        inconclusive_reason,
+        runtime_reason,
+        interrupted,
+        run.is_overloaded,
+        had_faults=any(effect.started is not None for effect in run.effects),
     )
     grade, reason = grade_of(run.history, checked.verdicts, observed)
     has_failed = grade in ("invalid", "crashed")

@@ -29,7 +29,7 @@ from splitbrain.reports.model.origin import CRASH, Origin, exit_name
 from splitbrain.support.tracebacks import file_of, first_cause, line_of, own_frames
 from splitbrain.support.units import SECOND
 from splitbrain.systems.course_lab import CourseLab
-from splitbrain.systems.lab_code import solution_stack
+from splitbrain.systems.lab_code import has_solution_frame, solution_stack
 
 from .actions import Crashed
 from .logged_tracebacks import traceback_ending_at, without_group_margin
@@ -156,6 +156,10 @@ def error_and_tail_lines(log: Path, since: int = 0, lab: CourseLab | None = None
     if not error or without_location in quoted_log(tail):
         return tail
     return (error, "…", *tail)
+
+
+def has_failed_in_solution(log: Path, since: int, lab: CourseLab | None) -> bool:
+    return lab is not None and has_solution_frame(_read_end(log, since) or "", lab)
 
 
 def error_or_tail_of(log: Path) -> str:

@@ -56,6 +56,7 @@ class ServerRecord(msgspec.Struct, frozen=True, kw_only=True):
         asked: The server to which each operation was sent, by operation index. If a client may try several servers,
             this is the one whose message completed the operation.
         roles: The reported roles. A server has no span while it is unresponsive.
+        roles_are_polled: False if the servers announced each change, so that its time is exact.
         logs: The lines logged during the run, in time order.
         events: The events that servers reported through an assertion library, in time order.
         unconfirmed: The indices of reads that returned before the faults would have let their server reach a majority.
@@ -66,6 +67,7 @@ class ServerRecord(msgspec.Struct, frozen=True, kw_only=True):
     groups: dict[str, str] = {}
     asked: dict[int, str]
     roles: tuple[RoleSpan, ...]
+    roles_are_polled: bool = True
     logs: tuple[LogLine, ...]
     events: tuple[LogLine, ...] = ()
     excerpt: tuple[Entry, ...] = ()

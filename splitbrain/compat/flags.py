@@ -109,12 +109,15 @@ class CompatFlags(Struct, frozen=True):
     """Whether a search has dense walks, varies the system's knobs, and gives some random runs five servers."""
     ends_stuck_recovery: bool = True
     """Whether a run of external servers ends once a whole liveness bound has passed without any success."""
+    notices_exits_at_once: bool = True
+    """Whether a simulated server's crash is handled when it occurs, instead of after the next response or fault."""
 
 
 _PLANNER_8: Final = CompatFlags(
     has_dense_search=False,
     has_strict_http=False,
     ends_stuck_recovery=False,
+    notices_exits_at_once=False,
     probes_spare_compared_keys=False,
     requires_every_server=False,
     avoids_dequeue_timeouts=False,

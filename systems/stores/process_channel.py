@@ -1,5 +1,6 @@
 """Runs the program of a `Process` client, and separates its responses from its other output."""
 
+import math
 import os
 import selectors
 import sys
@@ -73,7 +74,8 @@ class _Program:
 
     def ask(self, request: str, seconds: float) -> str:
         """Return the response. Raises Unknown if the program exits or does not respond in time."""
-        deadline = time.monotonic() + seconds
+        waits_forever = self._lab is not None and not self._lab.replaces_clients
+        deadline = math.inf if waits_forever else time.monotonic() + seconds
         self._poll(0)  # Collect any output since the last response.
         self._require_no_response()
         if not self._unsent:
@@ -84,7 +86,7 @@ class _Program:
             seconds_left = deadline - time.monotonic()
             if seconds_left <= 0 or not self._pipes.get_map():  # An empty map means that all pipes are closed.
                 raise self._failure(request, max(0, seconds_left))
-            self._poll(seconds_left)
+            self._poll(None if waits_forever else seconds_left)
         response = self._responses.pop(0)
         self._require_no_response()
         self._last_line = self._errors = b""
@@ -94,7 +96,7 @@ class _Program:
         with self._process:
             self._process.kill()
 
-    def _poll(self, seconds: float) -> None:
+    def _poll(self, seconds: float | None) -> None:
         for pipe, _ in self._pipes.select(seconds):
             if pipe.fd == self._stdin:
                 self._send()

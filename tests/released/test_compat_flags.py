@@ -45,6 +45,7 @@ RUNS = {
     "inherits_every_stage": "app-7",
     "keeps_losses_visible": "eventual",
     "looks_for_roles_after_set_up": "roles",
+    "notices_exits_at_once": "crash",
     "operations_lift_time": "low-rate",
     "polls_back_off": "roles",
     "probes_back_off": "slow-restart",

@@ -7,7 +7,7 @@ from splitbrain.nemesis.injection.injector import FaultInjector
 from splitbrain.reports.model.origin import SHELL_SIGNAL_OFFSET, Origin, may_excuse
 
 from ..actions import Crashed, HostLost, RuntimeEventQueue
-from ..crash import CrashError, describe_exit_code, origin_of_exit
+from ..crash import CrashError, describe_exit_code, has_failed_in_solution, origin_of_exit
 from .backend import Backend
 from .diagnostics import ServerDiagnostics
 from .fault_primitives import DatabaseSupervisor
@@ -63,7 +63,14 @@ class CrashReporter:
             self._report_exit(server, code, "crashed while shutting down")
 
     def handle_failed_start(self, server: Server, message: str, *, is_healing: bool) -> None:
-        """Raise CrashError, unless the server fails during a heal because of a fault or an unreachable host."""
+        """Raise CrashError, unless the server fails during a heal because of a fault or an unreachable host.
+
+        At the first start, that error blames the setup. A panic in a lab's solution is reported as a crash instead.
+        """
+        exited_in_first_start = server.crash_exit_code is not None and not is_healing
+        if exited_in_first_start and has_failed_in_solution(server.log, server.log_start_offset, server.lab):
+            self.check(server)
+            return
         origin = server.crash_origin()
         is_explained = may_excuse(self._injector.exit_ignore_reason(server.name), origin)
         if not (is_healing and (server.unreachable or is_explained)):

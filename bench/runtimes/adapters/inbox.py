@@ -4,6 +4,9 @@
 which servers the clients' requests reach.
 """
 
+from collections.abc import Callable
+from typing import TypeAlias
+
 from splitbrain.histories.event import Invocation
 from splitbrain.nemesis.injection.injector import FaultInjector
 from splitbrain.systems.database import READS
@@ -16,6 +19,8 @@ from ..processes.recorder import Recorder
 from ..processes.timers import Timers
 from .served_requests import ServedRequests
 from .server import Server
+
+Posted: TypeAlias = Completed | Server | BaseException | Callable[[], None]
 
 
 class Inbox:
@@ -32,7 +37,7 @@ class Inbox:
         recorder: Recorder,
         trips: RoundTrips,
         by_quorum: bool,
-        mailbox: Mailbox[Completed | Server | BaseException],
+        mailbox: Mailbox[Posted],
         served: ServedRequests | None = None,
     ) -> None:
         self.last_change = 0
@@ -56,8 +61,8 @@ class Inbox:
             self.keys.add(str(op.key))
         self._injector.fire("invoke", op.f, client)
 
-    def post(self, event: Completed | Server | BaseException) -> None:
-        """Queue a completion, a server whose state has changed, or an error. Thread-safe."""
+    def post(self, event: Posted) -> None:
+        """Queue a completion, a server whose state has changed, an error, or a function to call. Thread-safe."""
         if isinstance(event, Server):
             self._recorder.role(event.name, event.role)
         self._mailbox.put(event)
@@ -72,13 +77,15 @@ class Inbox:
             elif until is not None and self._timers.now >= until:
                 return
 
-    def _handle(self, event: Completed | Server | BaseException) -> None:
+    def _handle(self, event: Posted) -> None:
         if isinstance(event, Completed):
             self._handle_completion(event)
         elif isinstance(event, BaseException):
             raise event
-        else:
+        elif isinstance(event, Server):
             self._handle_server_change(event)
+        else:
+            event()
 
     def _handle_server_change(self, server: Server) -> None:
         self.last_change = self._timers.now

@@ -54,7 +54,7 @@ from ..assertions.collector import Collector
 from ..base import BaseRuntime
 from ..crash import CrashError
 from ..kind import RuntimeConfig
-from ..processes.clients.client import Client
+from ..processes.clients.client import Client, PersistentClient
 from ..processes.facts import settings_and_limits
 from ..processes.networks.round_trips import RoundTrips
 from ..processes.recorder import Recorder
@@ -149,7 +149,9 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         """The server assigned to each client."""
         self._clients: Sequence[Client] = ()
         # Records the servers' roles, and which server handled each operation, unless that would be a guess.
-        self._recorder = Recorder(clock, ignores_servers=may_contact_any_server(self._database))
+        self._recorder = Recorder(
+            clock, ignores_servers=may_contact_any_server(database), polls_roles=not database._announces_roles
+        )
         self._events = RuntimeEventQueue()
         self._round_trips = RoundTrips(self._names)  # Detects quorum reads that were impossibly fast.
 
@@ -464,6 +466,8 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         server = self._backend.server(site, log, self._assertions.deliver_from(site.name))
         server.upgrade_binaries = upgrade_binaries
         server.lab = self._backend.config.system.lab
+        if self._backend.config.test.rules.notices_exits_at_once:
+            server.on_exit = lambda: self._inbox.post(lambda: self._crashes.check(server))
         return server
 
     def _new_client(self, name: str) -> Client:
@@ -472,7 +476,9 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
 
         backend = self._backend
         timers = self._timers if backend.reuses_workers else None
-        return Client(
+        lab = backend.config.system.lab
+        client_class = Client if lab is None or lab.replaces_clients else PersistentClient
+        return client_class(
             name, backend.launcher, backend.worker_location(name), contact, backend.mailbox, self._recorder, timers
         )
 

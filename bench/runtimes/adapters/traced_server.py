@@ -183,3 +183,5 @@ class TracedServer(Server):
             self._assertions.poll(duration)
             if self.log_times is not None:
                 self.log_times.poll(self._simulation.now + duration)
+        if self.on_exit is not None and self.crash_exit_code is not None:
+            self._simulation.timers.call(duration, self.on_exit)

@@ -33,7 +33,8 @@ class Recorder:
     With `ignores_servers`, the servers that clients name are not recorded. Reports then use the recorded connections.
     """
 
-    def __init__(self, clock: RunClock, *, ignores_servers: bool = False) -> None:
+    def __init__(self, clock: RunClock, *, ignores_servers: bool = False, polls_roles: bool = True) -> None:
+        self._polls_roles = polls_roles
         self._ignores_servers = ignores_servers
         self.spans: dict[int, tuple[int, int]] = {}
         """The start and end times of the adapter call for each completed operation."""
@@ -98,6 +99,7 @@ class Recorder:
             names=tuple(logs),
             asked={operation: server for operation, server in self._server_by_operation.items() if server},
             roles=tuple(span for server in logs for span in self._spans(server, end)),
+            roles_are_polled=self._polls_roles,
             logs=tuple(sorted(lines, key=lambda line: line.time)),
             unconfirmed=tuple(unconfirmed),  # The reads that completed too soon to have reached a majority.
         )

@@ -34,7 +34,7 @@ SHARED_FIELDS: Final[dict[type, str]] = {
     Liveness: "promised met since",
     Effect: "unit family started stopped targets count detail packets moot",
     Operation: "index process f key input output outcome call return_ invoked completed node",
-    ServerRecord: "names groups asked roles unconfirmed",
+    ServerRecord: "names groups asked roles roles_are_polled unconfirmed",
     Trace: "format nodes total origin failure stall_start keys ownership",
     Window: "first last",
     Event: "id time kind node sender sent server cause operation fault targets role previous_role synced",

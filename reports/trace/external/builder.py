@@ -156,7 +156,9 @@ class TraceBuilder:
             case NemesisEvent():
                 return nemesis_event(subject)
             case RoleSpan():
-                return _role_event(subject, observed.previous_roles[subject])
+                return _role_event(
+                    subject, observed.previous_roles[subject], is_polled=observed.servers.roles_are_polled
+                )
             case LogLine():
                 return _log_event(subject, is_reported=ref.stage == "report")
             case Finding(is_check=True):  # It concerns the whole application, whichever server its record names.
@@ -208,8 +210,8 @@ class TraceBuilder:
         yield from servers
 
 
-def _role_event(span: RoleSpan, previous: str) -> Event:
-    """Roles are polled, and a server that was unreachable may report the same role again."""
+def _role_event(span: RoleSpan, previous: str, *, is_polled: bool) -> Event:
+    """A server that was unreachable may report the same role again."""
     changed_from = None if previous == span.role else previous
     return Event(
         id=0,
@@ -218,7 +220,7 @@ def _role_event(span: RoleSpan, previous: str) -> Event:
         node=span.server,
         role=span.role,
         previous_role=changed_from,
-        approximate_time=True,
+        approximate_time=is_polled,
     )
 
 

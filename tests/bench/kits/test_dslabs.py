@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from traced import needs_tracer
 
-from splitbrain import UsageError
+from splitbrain import UsageError, load
 from splitbrain.bench.cli.new import command as new
 from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.kits.dslabs import detect
@@ -150,6 +150,41 @@ class TestRuns:
         done = run_lab(project, "paxos", "--servers 2 --faults none")
         assert done.returncode == exit_code, done.stdout
         assert re.search(message, " ".join(done.stdout.split())), done.stdout
+
+    @pytest.mark.long
+    def test_a_handout_without_the_log_methods_passes_with_a_caveat(self, project: Path) -> None:
+        server = next(project.rglob("PaxosServer.java"))
+        server.write_text(re.sub(r"\b(status|firstNonCleared|lastNonEmpty)\(", r"own_\1(", server.read_text()))
+        subprocess.run(["javac", "-cp", f"{COMMONS_LANG}:out/src", "-d", "out/src", server], cwd=project, check=True)
+        done = run_lab(project, "paxos", "--servers 2 --faults none")
+        assert done.returncode == 0, done.stdout
+        assert re.search("log check incomplete on n1 n2: there is no method .*status", " ".join(done.stdout.split()))
+        assert "entries compared" not in done.stdout
+
+    @pytest.mark.long
+    @pytest.mark.parametrize(("replaces_clients", "exit_code"), [(False, 0), (True, 1)])
+    def test_a_server_may_wait_for_a_client_that_timed_out(
+        self, project: Path, replaces_clients: bool, exit_code: int
+    ) -> None:
+        """The wait outlasts two timeouts. A late response that was taken for the next would fail the check."""
+        touch(project, "out/src/awaits-retry")
+        if replaces_clients:
+            settings = project / "splitbrain_dslabs.py"
+            settings.write_text(settings.read_text().replace("replaces_clients=False", "replaces_clients=True"))
+        options = "--servers 1 --clients 1 --keys 1 --timeout 2s --time 8s --faults none"
+        done = run_lab(project, "primary_backup", options)
+        assert done.returncode == exit_code, done.stdout
+        assert sum(op.outcome != "ok" for op in load(project / "runs/latest").operations) >= 2
+        assert ("time out are replaced" in " ".join(done.stdout.split())) == replaces_clients
+
+    @pytest.mark.long
+    def test_an_exception_in_a_constructor_is_a_saved_failure(self, project: Path) -> None:
+        touch(project, "out/src/constructor-throws")
+        done = run_lab(project, "primary_backup", "--servers 1 --stop-on-violation")
+        assert done.returncode == 1, done.stdout
+        explanation = splitbrain(project, "explain").stdout
+        assert "IllegalStateException: no view" in explanation
+        assert "Labs.java" not in explanation
 
     @pytest.mark.sample
     def test_duplicate_append_is_found_and_messages_name_their_line(self, project: Path) -> None:

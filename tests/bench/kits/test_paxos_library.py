@@ -121,6 +121,14 @@ class TestRuns:
         assert "(rejecting)" not in history.read_text()
 
     @pytest.mark.long
+    def test_a_campaign_groups_conflicts(self, tmp_path: Path) -> None:
+        build(tmp_path, HARMLESS_DISAGREEMENT)
+        campaign = "campaign splitbrain_paxos_library.py --seeds 3 -j 1 --faults none --time 1s --json"
+        (group,) = json.loads(splitbrain(tmp_path, campaign, 1).splitlines()[-1])["causes"]
+        assert (group["name"], group["count"]) == ("log-agreement", 3)
+        assert len({example["reason"] for example in group["examples"]}) > 1
+
+    @pytest.mark.long
     def test_a_value_from_another_instance_fails(self, tmp_path: Path) -> None:
         build(tmp_path, {"Load(instance)": "Load(instance / 2)"})
         assert "no peer proposed for instance 1" in splitbrain(tmp_path, f"{RUN} --faults none --no-shrink", 1)

@@ -172,3 +172,29 @@ class Client:
         explained = ContractError(message if is_programming_error(error) else f"{message}; {advice}")
         explained.__cause__ = error
         return explained
+
+
+class PersistentClient(Client):
+    """Keeps working on an operation that has timed out. The next operation waits for it, and may time out unsent."""
+
+    _is_late = False
+
+    def invoke(self, op: Invocation) -> None:
+        if self._is_late:
+            self._queued = op
+        else:
+            super().invoke(op)
+
+    def discard(self) -> None:
+        self._is_late = self._pending_operation is not None
+        self._queued = None
+
+    def _read(self) -> None:
+        operation = self._pending_operation
+        super()._read()
+        if self._is_late and operation is not None and self._pending_operation is None:
+            self._recorder.spans.pop(operation, None)  # The history keeps the timeout, and not the late response.
+            self._is_late = False
+            waiting, self._queued = self._queued, None
+            if waiting is not None:
+                self.invoke(waiting)

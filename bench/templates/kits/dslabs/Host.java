@@ -7,6 +7,7 @@ import dslabs.kvstore.KVStore;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
+import java.lang.reflect.InvocationTargetException;
 import java.util.Arrays;
 
 /**
@@ -35,6 +36,9 @@ public final class Host {
 
   /** Ends the process. An exception in a handler also fails the course's tests. */
   static void crash(Throwable error) {
+    if (error instanceof InvocationTargetException) { // A node's constructor has failed.
+      error = error.getCause();
+    }
     // Reports quote the end of the stack trace, which would be only the host and the framework.
     StackTraceElement[] frames = error.getStackTrace();
     frames = Arrays.stream(frames).filter(Labs::isInSolution).toArray(StackTraceElement[]::new);

@@ -62,6 +62,7 @@ def lab(name: str, groups: dict[str, Group]) -> System:
         defaults={"clients": 3, "rate": 20, "time": 10 * SECOND},
         lab=CourseLab(
             reports_roles=name == "primary-backup",
+            replaces_clients=False,  # A server may rely on a client's retries.
             suspension_share=0,  # A node handles one event at a time.
         ),
     )

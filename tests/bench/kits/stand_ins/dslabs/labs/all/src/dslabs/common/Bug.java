@@ -8,6 +8,9 @@ public class Bug {
   public static final boolean NO_OP_REPLACES_COMMAND = isPlanted("no-op-replaces-command");
   public static final boolean COMMAND_IS_STUB = isPlanted("command-is-stub");
   public static final boolean STATUS_THROWS = isPlanted("status-throws");
+  public static final boolean CONSTRUCTOR_THROWS = isPlanted("constructor-throws");
+  /** No bug in the course, whose clients never give up. */
+  public static final boolean AWAITS_RETRY = isPlanted("awaits-retry");
 
   private static boolean isPlanted(String name) {
     return ClassLoader.getSystemResource(name) != null;
