@@ -95,7 +95,7 @@ class GoProject:
         additions: Mapping[str, str] = {},
         *,
         labs_with_roles: Sequence[str] = (),
-        partitions_reject: bool = False,
+        partitions_reject: bool,
         **values: str,
     ) -> Installation:
         """Render a kit. Each lab gets its own program, so that an unfinished lab cannot break another's build.

@@ -72,7 +72,13 @@ def _versioned(go: GoProject) -> Installation | None:
     copy = "Checkpoint" if "Persister) Checkpoint(" in tester else "Copy"
     persister = {"persister_package": "tester1", "persister_copy": copy}
     return go.installation(
-        prefix, library + services, host, additions, labs_with_roles=LABS_WITH_ROLES if library else (), **persister
+        prefix,
+        library + services,
+        host,
+        additions,
+        labs_with_roles=LABS_WITH_ROLES if library else (),
+        partitions_reject=False,
+        **persister,
     )
 
 
@@ -94,7 +100,13 @@ def _classic(go: GoProject) -> Installation | None:
         return None
     persister = {"persister_package": "raft", "persister_copy": "Copy"}
     return go.installation(
-        prefix, library + services, HOST, END, labs_with_roles=LABS_WITH_ROLES if library else (), **persister
+        prefix,
+        library + services,
+        HOST,
+        END,
+        labs_with_roles=LABS_WITH_ROLES if library else (),
+        partitions_reject=False,
+        **persister,
     )
 
 
