@@ -24,7 +24,8 @@ class Scene(Struct, frozen=True, kw_only=True, omit_defaults=True, repr_omit_def
     Args:
         writes: The number of writes that must be acknowledged first. With 0 the step is cut short: it does not wait
             until clients are served, so it may end in the middle of an election.
-        packets: The number of packets after which the step ends.
+        packets: The number of packets after which the step ends. If a course lab reports roles, the count of an
+            election begins with the deciding vote.
         leaves: Which server of the last packet leaves: `leader` or `follower`. In an election, the one that sent first
             counts as the leader.
         by: The fault that takes this server away: `partition`, `kill` or `pause`.
