@@ -21,7 +21,7 @@ from ..definition.dates import SEEDED
 from ..definition.input_files import current_hashes
 from ..runtimes.provenance import changed_files
 from ..runtimes.registry import runtime_kind_for
-from ..storage.campaign_directories import campaigns
+from ..storage.campaign_directories import campaigns, loaded_campaigns, result_size
 from ..storage.file_names import FAILURE_DB, PAGE
 from ..storage.lookup import main_example
 from ..storage.run_directory import link_latest, mark_campaign, wrap_os_errors
@@ -100,8 +100,10 @@ def run_campaign(settings: CampaignSettings, console: CampaignConsole) -> Campai
     """Start or resume a campaign. Raises UsageError if its tests cannot run or it cannot be resumed."""
     if settings.cluster is None:
         require_runnable(settings.plan.tests)
-    resumed, failure_db = _load_history(settings, console)
-    metadata = _metadata(settings, resumed, failure_db)
+    resumed, earlier = _find_history(settings)
+    sizes = tuple((path.name, result_size(path)) for path in earlier)  # Measure first: some may still be running.
+    failure_db = load_failure_db(earlier, console.note)
+    metadata = replace(_metadata(settings, resumed, failure_db), loaded_sizes=sizes)
     plan = metadata.plan
     runs_dir = settings.runs_dir
     example_count = settings.examples_per_group
@@ -165,13 +167,15 @@ def run_campaign(settings: CampaignSettings, console: CampaignConsole) -> Campai
     )
 
 
-def _load_history(settings: CampaignSettings, console: CampaignConsole) -> tuple[Path | None, FailureDatabase]:
-    """Return the directory to resume, if any, and the failure groups of the campaign runs before it."""
+def _find_history(settings: CampaignSettings) -> tuple[Path | None, list[Path]]:
+    """Return the directory to resume, if any, and the campaign runs whose failure groups this one inherits."""
     earlier = campaigns(settings.runs_dir, settings.name)
-    if settings.resume and not earlier:
+    if not settings.resume:
+        return None, earlier
+    if not earlier:
         raise UsageError(f"no campaign named {settings.name} in {settings.runs_dir}: omit --resume to start one")
-    resumed = earlier.pop() if settings.resume else None
-    return resumed, load_failure_db(earlier, console.note)
+    resumed = earlier.pop()
+    return resumed, loaded_campaigns(resumed, earlier)
 
 
 def _metadata(settings: CampaignSettings, resumed: Path | None, failure_db: FailureDatabase) -> CampaignMetadata:

@@ -9,7 +9,7 @@ import re
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Final
+from typing import Final, TypeAlias
 
 import msgspec
 
@@ -17,6 +17,9 @@ from .file_names import CAMPAIGN, FAILURE_DB, RERUNS, ROWS
 from .saved_runs import decoded
 
 _NUMBER: Final = r"-([2-9]|[1-9]\d+)"  # The first campaign run has no suffix.
+
+ResultSizes: TypeAlias = tuple[tuple[str, int], ...]
+"""The directory name and `result_size` of campaign runs, oldest first."""
 
 
 class Labels(msgspec.Struct, frozen=True, kw_only=True):
@@ -79,15 +82,23 @@ def result_size(directory: Path) -> int:
     return size
 
 
-def has_missed_results(directory: Path, earlier: Sequence[Path]) -> bool:
-    """Return whether any of the `earlier` campaign runs stored results after this one had loaded its history."""
-    sizes = (decoded(directory / FAILURE_DB, _FailureDatabase) or _FailureDatabase()).loaded_sizes
+def has_missed_results(directory: Path, earlier: Path) -> bool:
+    """Return whether the `earlier` campaign run stored results after this one had started."""
+    sizes = (decoded(directory / CAMPAIGN, _Metadata) or _Metadata()).loaded_sizes
     if sizes is None:
         return False
     # Without its predecessor, as after a download from CI, it continues a history that is not stored here.
-    if sizes and not is_campaign(directory.parent / [*sizes][-1]):
+    if sizes and not is_campaign(directory.parent / sizes[-1][0]):
         return False
-    return any(result_size(path) > sizes.get(path.name, 0) for path in earlier)
+    loaded = dict(sizes)
+    if earlier.name in loaded:
+        return result_size(earlier) > loaded[earlier.name]
+    return result_size(earlier) > loaded.get(_original_name(earlier), 0)  # It may be a renamed copy.
+
+
+def loaded_campaigns(directory: Path, earlier: Sequence[Path]) -> list[Path]:
+    """Return the `earlier` campaign runs whose results were complete when this one started."""
+    return [path for path in earlier if not has_missed_results(directory, path)]
 
 
 def start_time(directory: Path) -> float:
@@ -125,7 +136,11 @@ def _recorded_start(directory: Path) -> float:
         return 0.0
 
 
-# The fields of `results.jsonl` and `causes.json` that are needed here.
+# The fields of `campaign.json`, `results.jsonl` and `causes.json` that are needed here.
+
+
+class _Metadata(msgspec.Struct):
+    loaded_sizes: ResultSizes | None = None
 
 
 class _Row(msgspec.Struct):
@@ -138,4 +153,3 @@ class _CampaignRun(msgspec.Struct):
 
 class _FailureDatabase(msgspec.Struct):
     campaign_runs: tuple[_CampaignRun, ...] = msgspec.field(default=(), name="nights")
-    loaded_sizes: dict[str, int] | None = None

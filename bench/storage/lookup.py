@@ -87,7 +87,7 @@ def outdated_warning(result: Path) -> str:
     """Return a warning if the result is, or belongs to, a campaign that has run again since. Otherwise return ""."""
     result = result.resolve()
     for directory in (result, *result.parents):
-        if newer := newer_campaigns(directory):
+        if newer := _started_after_end(directory):
             return f"{display_path(directory)} is not the newest campaign of its name: see {display_path(newer[-1])}"
     return ""
 
@@ -138,7 +138,8 @@ def _named_campaign(argument: str, runs: Path) -> Choice | None:
     if not same_name and path.suffix == ".html":  # the redirect to the newest page
         same_name = campaigns(path.parent, path.stem)
     if same_name:
-        return Choice(same_name[-1], "the newest campaign of this name")
+        newest = _newest_campaign(runs)  # After an overlap, it need not have the highest number.
+        return Choice(newest if newest in same_name else same_name[-1], "the newest campaign of this name")
     return Choice(runs / path) if is_campaign(runs / path) else None
 
 
@@ -148,8 +149,12 @@ def _newest_campaign(runs: Path) -> Path | None:
     if campaign is None:
         return None
     # A campaign marks itself again when it ends, so it is newer than those that started and ended meanwhile.
-    newer = [each for each in newer_campaigns(campaign) if not has_missed_results(each, [campaign])]
-    return [campaign, *newer][-1]
+    return [campaign, *_started_after_end(campaign)][-1]
+
+
+def _started_after_end(campaign: Path) -> list[Path]:
+    """Return the newer campaign runs of the same name, except those that overlapped this one."""
+    return [newer for newer in newer_campaigns(campaign) if not has_missed_results(newer, campaign)]
 
 
 def _campaign_after_latest_run(runs: Path) -> Path | None:

@@ -28,7 +28,7 @@ from splitbrain.support import output_file
 from splitbrain.support.file_lock import try_lock
 
 from ...runtimes.provenance import Provenance
-from ...storage.campaign_directories import Labels, directories_by_number
+from ...storage.campaign_directories import Labels, ResultSizes, directories_by_number
 from ...storage.file_names import CAMPAIGN, HELD, RERUNS, ROWS
 from .plan import CampaignPlan
 from .row import VERSION, RerunRow, ResultRow
@@ -42,6 +42,8 @@ class CampaignMetadata(Labels, frozen=True, kw_only=True):
     version: int = VERSION
     plan: CampaignPlan
     provenance: Mapping[str, Provenance]
+    loaded_sizes: ResultSizes | None = None
+    """The progress of the earlier campaign runs when this one started. Not stored up to release 0.10."""
 
 
 class RowWriter:

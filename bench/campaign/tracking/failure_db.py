@@ -168,8 +168,6 @@ class FailureDatabase(msgspec.Struct, frozen=True, kw_only=True):
     next_seed: int = 0  # where the next time-limited campaign run starts
     campaign_runs: tuple[Summary, ...] = msgspec.field(default=(), name="nights")
     failure_groups: tuple[TrackedFailure, ...] = msgspec.field(default=(), name="causes")
-    loaded_sizes: dict[str, int] | None = None
-    """The `result_size` of each earlier campaign run when the latest one started. Not stored up to release 0.10."""
 
     @property
     def counts(self) -> Counter[Status]:

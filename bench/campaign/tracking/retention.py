@@ -3,16 +3,16 @@
 import shutil
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from functools import cache
 from pathlib import Path
-
-from msgspec.structs import replace
 
 from splitbrain.errors import SplitbrainError
 
-from ...storage.campaign_directories import campaigns, has_missed_results, read_labels, result_size
+from ...storage.campaign_directories import campaigns, has_missed_results, loaded_campaigns, read_labels
 from ...storage.file_names import CAMPAIGN, FAILURE_DB, HELD, PAGE, RERUNS, ROWS, SITES, TEST
 from ..execution.store import read_metadata
 from .campaign_run import CampaignRun
+from .db_merge import merge_databases
 from .failure_db import RETAINED_CAMPAIGNS, FailureDatabase, NewerFormatError, read_failure_db
 from .triage import triage_of
 
@@ -21,30 +21,39 @@ def load_failure_db(directories: Sequence[Path], note: Callable[[str], None]) ->
     """Return the failure database after these campaign runs, listed oldest first. Raises NewerFormatError.
 
     A campaign run that was killed, or made by an early release, has no database, so its results are counted again.
-    So are those of one that overlapped an earlier one, because its database lacks that one's last results.
-    Unreadable files are skipped and reported to `note`.
+    The databases of overlapping campaign runs are merged. Unreadable files are skipped and reported to `note`.
     """
     retained = directories[-RETAINED_CAMPAIGNS:]
-    sizes = {directory.name: result_size(directory) for directory in retained}  # Some may grow while they are read.
-    database = FailureDatabase()
-    to_recount = list[Path]()
-    for index, directory in reversed([*enumerate(retained)]):
+
+    @cache
+    def database_of(directory: Path) -> FailureDatabase | None:
         try:
-            stored = read_failure_db(directory)
-            if stored and not has_missed_results(directory, retained[:index]):
-                database = stored
-                break
+            if stored := read_failure_db(directory):
+                return stored
         except NewerFormatError:
             raise
         except SplitbrainError as error:
             note(f"{error}; rebuilding it from that campaign's results")
-        to_recount.insert(0, directory)
-    for directory in to_recount:
+        inherited = database_after(loaded_campaigns(directory, retained[: retained.index(directory)]))
         try:
-            database = triage_of(CampaignRun(directory, read_metadata(directory), database).read()).failure_db
+            return triage_of(CampaignRun(directory, read_metadata(directory), inherited).read()).failure_db
         except SplitbrainError as error:
             note(f"cannot load the failure groups of campaign {directory.name}: {error}")
-    return replace(database, loaded_sizes=sizes)
+            return None
+
+    def database_after(campaign_runs: Sequence[Path]) -> FailureDatabase:
+        if not campaign_runs:
+            return FailureDatabase()
+        *earlier, latest = campaign_runs
+        database = database_of(latest)
+        if database is None:
+            return database_after(earlier)
+        for directory in earlier:
+            if has_missed_results(latest, directory) and (missed := database_of(directory)):
+                database = merge_databases(database, missed)
+        return database
+
+    return database_after(retained)
 
 
 def prune(runs: Path, failure_db: FailureDatabase) -> None:

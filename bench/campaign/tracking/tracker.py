@@ -67,7 +67,7 @@ class FailureTracker:
     def keys_of(self, example: Example) -> set[Hashable]:
         """Return the example's signature keys for the current system. Its text is a key only if it has no origin."""
         subject = self._test_at(self.test_indices[0]) if self.test_indices else self.tracked
-        signature = _signature_of(example, subject.system, subject.bug)
+        signature = signature_of(example, subject.system, subject.bug)
         return {signature.key} if example.origin else signature.keys
 
     def add(self, rerun: RerunRow) -> None:
@@ -196,7 +196,7 @@ def trackers_of(group: TrackedFailure, metadata: CampaignMetadata) -> Iterator[F
     system_names = (group.system, group.system_name, system, metadata.names.get(system, system))
     examples_by_known: dict[bool, list[Example]] = {}
     for example in group.examples:
-        known = is_known(_signature_of(example, system, group.bug), example.name, system_names, metadata.known)
+        known = is_known(signature_of(example, system, group.bug), example.name, system_names, metadata.known)
         examples_by_known.setdefault(known, []).append(example)
     for known, examples in examples_by_known.items():
         subgroup = group
@@ -229,7 +229,7 @@ def equivalence_key(test: Test) -> Hashable:
     return repr([getattr(test, name) for name in OPTIONS if name not in INCIDENTAL_FIELDS])
 
 
-def _signature_of(example: Example, system: str, bug: str | None) -> FailureSignature:
+def signature_of(example: Example, system: str, bug: str | None) -> FailureSignature:
     origin = example.origin or legacy.origin_of(example.cause, example.sentence)
     return FailureSignature(
         system, bug, origin, crash_points=example.crash_points, cause=example.cause, formerly=example.formerly
@@ -239,7 +239,7 @@ def _signature_of(example: Example, system: str, bug: str | None) -> FailureSign
 def _is_reproduction(rerun: RerunRow, example: Example) -> bool:
     """Return whether a rerun has the same failure as its example, even at another crash point."""
     signature = FailureSignature.of(rerun)
-    stored_origin = _signature_of(example, rerun.system, rerun.bug).origin
+    stored_origin = signature_of(example, rerun.system, rerun.bug).origin
     if signature.origin.across_versions == stored_origin.across_versions:
         return True
     if example.origin is None:  # Releases up to 0.7 stored only text.

@@ -120,7 +120,6 @@ def triage_of(campaign_run: CampaignRun, *, interrupted: bool = False) -> Triage
         next_seed=campaign_run.next_seed,
         campaign_runs=(*campaign_run.earlier_db.campaign_runs, summary)[-RETAINED_CAMPAIGNS:],
         failure_groups=tuple(in_order((*map(update.entry_for, failure_groups), *(group for _, group in unseen)))),
-        loaded_sizes=campaign_run.earlier_db.loaded_sizes,
     )
     # Groups that were resolved earlier get no status in this campaign run, and are not reported again.
     absent = []

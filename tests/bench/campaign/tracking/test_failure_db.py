@@ -8,7 +8,7 @@ import socket
 import sys
 from collections.abc import Callable
 from contextlib import redirect_stdout
-from itertools import combinations, product
+from itertools import combinations, count, product
 from math import comb
 from pathlib import Path
 from random import Random
@@ -24,7 +24,7 @@ from splitbrain.bench.campaign.tracking.failure_db import Example, RerunCounts, 
 from splitbrain.bench.campaign.tracking.resolution import chance_of_none, is_resolved, missing_passes
 from splitbrain.bench.cli import main
 from splitbrain.bench.exit_codes import BAD_INPUT
-from splitbrain.bench.storage.lookup import resolve_campaign
+from splitbrain.bench.storage.lookup import outdated_warning, resolve_campaign
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.model.origin import Origin
 
@@ -121,6 +121,20 @@ def failing_on_seed(seed: int, letter: str = "x", otherwise: str = ".") -> Scrip
     return lambda test: letter if test.seed == seed else otherwise
 
 
+def overlapped_by(other_campaign: Callable[[], object], script: Script | str, at_run: int = 0) -> Script:
+    """Return a script during which another campaign runs from start to end."""
+    stdout = sys.stdout
+    runs = count()
+
+    def overlapped(test: Test) -> str:
+        if next(runs) == at_run:
+            with redirect_stdout(stdout):  # Undo the outer campaign's redirection for --json.
+                other_campaign()
+        return script(test) if callable(script) else script
+
+    return overlapped
+
+
 NEW, STILL, OPEN, GONE = (1, {"new": 1}), (1, {"still there": 1}), (1, {"not seen": 1}), (0, {"gone": 1})
 
 
@@ -154,17 +168,13 @@ def test_passes_accumulate_across_campaigns(run_nightly: NightlyCampaigns) -> No
 def test_overlapping_campaigns_keep_all_groups(
     run_nightly: NightlyCampaigns, later_scripts: str, groups: int, is_killed: bool
 ) -> None:
-    waiting = [*later_scripts]
-    stdout = sys.stdout
+    def run_later_campaigns() -> None:
+        for script in later_scripts:
+            run_nightly(script, 1, "paxos")
 
-    def fail_after_later_campaigns(test: Test) -> str:
-        while waiting:
-            with redirect_stdout(stdout):  # Undo the outer campaign's redirection for --json.
-                run_nightly(waiting.pop(0), 1, "paxos")
-        return "x"
-
-    assert run_nightly(fail_after_later_campaigns, 1) == NEW
-    assert resolve_campaign(None, Path("runs")).name == "n"
+    assert run_nightly(overlapped_by(run_later_campaigns, "x"), 1) == NEW
+    assert resolve_campaign(None, Path("runs")).name == resolve_campaign("n", Path("runs")).name == "n"
+    assert not outdated_warning(Path("runs/n"))
     if is_killed:
         Path("runs/n/causes.json").unlink()
 
@@ -172,6 +182,46 @@ def test_overlapping_campaigns_keep_all_groups(
     newest = resolve_campaign(None, Path("runs"))
     assert newest.name == f"n-{len(later_scripts) + 2}"
     assert len(read_failure_db(newest).failure_groups) == groups
+    assert outdated_warning(Path("runs/n"))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("killed", ["", "n", "n-2"])
+@pytest.mark.parametrize("unfixed_seed", [2, 100])
+def test_overlapping_campaigns_keep_the_examples_of_both(
+    run_nightly: NightlyCampaigns, killed: str, unfixed_seed: int
+) -> None:
+    run_nightly(overlapped_by(lambda: run_nightly("x", 4, "raft --seed 100"), failing_on_seed(2), at_run=1), 10)
+    if killed:
+        Path("runs", killed, "causes.json").unlink()
+    assert run_nightly(".", 4, "raft --seed 800") == OPEN  # This would resolve the frequent failure.
+    assert run_nightly(failing_on_seed(unfixed_seed), 1, "raft --seed 900") == STILL
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("ending", ["finished", "killed", "resumed"])
+def test_a_campaign_does_not_resolve_a_group_that_it_never_loaded(run_nightly: NightlyCampaigns, ending: str) -> None:
+    assert run_nightly(overlapped_by(lambda: run_nightly(".", 20), "x"), 4) == NEW
+    if ending != "finished":
+        Path("runs/n-2/causes.json").unlink()
+    if ending == "resumed":
+        assert run_nightly(".", 20, "raft --seed 0 --resume") == (0, {})
+    assert run_nightly("x", 1) == STILL
+    assert run_nightly(".", 40) == GONE
+    assert run_nightly(".", 1) == (0, {})
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("resolver_starts_first", [False, True])
+@pytest.mark.parametrize(("other", "status"), [(("x", 1, "raft"), "still there"), ((".", 1, "paxos"), "back")])
+def test_a_group_stays_resolved_unless_an_overlapping_campaign_saw_it(
+    run_nightly: NightlyCampaigns, other: tuple[str, int, str], status: str, resolver_starts_first: bool
+) -> None:
+    run_nightly("x", 3)
+    resolver = (".", 10, "raft")
+    (script, seeds, system), second = (resolver, other) if resolver_starts_first else (other, resolver)
+    run_nightly(overlapped_by(lambda: run_nightly(*second), script), seeds, system)
+    assert run_nightly("x", 1) == (1, {status: 1})
 
 
 @pytest.mark.slow
@@ -457,7 +507,7 @@ def test_an_ongoing_bug_is_rarely_marked_resolved(of_test: float, of_plan: float
     random, wrong, trials = Random(0), 0, 2000
 
     def passes(rate: float) -> int:
-        return next(count for count in range(10**6) if random.random() < rate)
+        return next(runs for runs in range(10**6) if random.random() < rate)
 
     for _ in range(trials):
         failures, measured = (
