@@ -134,7 +134,8 @@ def no_write(run: RunMetrics) -> str:
     # workload's writes cannot be identified.
     if run.tested.writes != 0 or run.writes:
         return ""
-    return "no write was acknowledged: check that the system accepts writes, with --faults none"
+    how = "" if run.test.probe else ", with --faults none"
+    return f"no write was acknowledged: check that the system accepts writes{how}"
 
 
 def no_write_before_recovery(run: RunMetrics) -> str:
@@ -157,6 +158,8 @@ def few_successes(run: RunMetrics) -> str:
     if len(before_heal) < MIN_INVOCATIONS or 10 * succeeded >= len(before_heal):
         return ""
     advice = "try other seeds, fewer --faults, or a longer --timeout" if run.effective_faults else "see the server logs"
+    if run.effective_faults and run.test.probe:
+        advice = "try a longer --after or --timeout"
     return f"only {succeeded:,} of {len(before_heal):,} operations succeeded before the final requests: {advice}"
 
 

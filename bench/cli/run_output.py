@@ -48,6 +48,10 @@ ADVICE: Final = {
     "unknown": "If the checker reached a limit, try more --keys or fewer --clients.",
 }
 """The next step for the user after a run that neither passed nor failed."""
+PROBE_ADVICE: Final = ADVICE | {
+    "vacuous": "This run tested too little. Try a longer --before, --after or --timeout.",
+    "inert": "No fault was confirmed. Check the command, make its effect last longer, or raise --after.",
+}
 
 
 def run_and_show(
@@ -209,7 +213,9 @@ def advice_lines(record: RunRecord, directory: Path | None) -> list[Line]:
     if record.grade not in ADVICE or has_own_advice:
         return []
     if record.grade != "vacuous" or record.faults_begun:
-        return [Line(ADVICE[record.grade])]
+        is_probe = "command" in dict(record.facts)
+        advice = PROBE_ADVICE if is_probe else ADVICE
+        return [Line(advice[record.grade])]
     source = "the servers' logs"
     # Only a simulated run has an event log.
     if record.event_log and directory is not None:

@@ -164,11 +164,14 @@ def failures_that_were_seen(columns: Columns) -> Iterator[str]:
         row for key_and_value, row in failed_rows.items() if key_and_value in observed and key_and_value not in written
     ]
     if visible:
+        first = min(visible)
+        error = columns.values[columns.error[first]]
+        example = f"operation {first}, {format_model_value(error)}" if error else f"operation {first}"
         pronoun = "their" if len(visible) > 1 else "its"
         yield (
             f"{_format_count(len(visible), 'operation')} failed, but {pronoun} effect was "
-            f"observed (first: operation {min(visible)}): either the system applies operations that it "
-            "rejects, or an unknown outcome was recorded as fail; check how the client records errors"
+            f"observed (first: {example}): either the system applies operations that it "
+            "rejects, or an unknown outcome was recorded as fail"
         )
 
 

@@ -18,7 +18,7 @@ from .applied_commands import applying_line
 from .effects import effects_of, file_text, role_change, shows_disk
 from .message_fields import is_short, message_fields
 from .row_context import RowContext
-from .schema import Change, Event, Json, Message, Trace
+from .schema import CLIENT_ERROR, Change, Event, Json, Message, Trace
 from .values import is_word, path_text, text
 
 NEMESIS: Final = "nemesis"
@@ -139,6 +139,9 @@ def _event_cells(event: Event, context: RowContext) -> Cells:
         return Cells(nodes, label, payload=truncate_text(file.data, MAX_PAYLOAD_CHARS), note=event.text)
     if event.kind == "role":
         return Cells(nodes, "role", note=role_change(event) + (" (polled)" if event.approximate_time else ""))
+    if event.kind == "complete" and event.server and CLIENT_ERROR in event.details:
+        # A server's rejection. Its error is not part of `text`, which redacted reports include.
+        return Cells(nodes, event.text, payload=f"({event.details[CLIENT_ERROR]})")
     if event.kind == "timer":
         return _timer_cells(event, context)
     if event.kind in ("log", "event", "crash"):

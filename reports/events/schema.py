@@ -47,6 +47,7 @@ CONTEXT: Final = 3
 """The ranks of key events. An output with little room omits the highest ranks first."""
 
 COMPLETES: Final = "completes"
+CLIENT_ERROR: Final = "error"
 UNCAUGHT: Final = "uncaught"
 AFTER_SYNC: Final = "written after the sync"
 PENDING_TIMERS: Final = "pending timers"

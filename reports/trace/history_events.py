@@ -6,7 +6,7 @@ from splitbrain.histories.event import NemesisEvent
 from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.display import format_fault_detail
 
-from ..events.schema import Event
+from ..events.schema import CLIENT_ERROR, Event
 from ..formatting.labels import fault_name
 from ..formatting.text import encodable, error_of, format_response, is_timed_out, keyed_request, truncate_text
 from ..model.checked_run import CheckedRun
@@ -39,7 +39,7 @@ def completion_event(run: CheckedRun, operation: Operation, client: str, server:
         server=server if _has_response(operation) else "",
         text=f"{_request(operation)}: {response_text(run, operation)}",
         operation=operation.index,
-        details={"error": error_of(operation)} if operation.error else {},
+        details={CLIENT_ERROR: error_of(operation)} if operation.error else {},
     )
 
 

@@ -278,9 +278,8 @@ class CommandInjector:
             )
             command = self._cluster.commands.get(VERBS[unit.fault.family])
             subject = f"`{self._cluster.masked(command)}`" if command else f"the fault {unit.fault.family}"
-            self._record_effectiveness(
-                f"{subject} had no effect: no server or client showed a change", bool(symptoms())
-            )
+            reason = no_effect_reason(self._observers.error_summary(since))
+            self._record_effectiveness(f"{subject} {reason}", bool(symptoms()))
         return symptoms()
 
     def _report_start(self, unit: Unit, symptoms: Sequence[Symptom], since: int) -> Effect:
@@ -435,6 +434,13 @@ def describe_symptoms(effect: Effect, symptoms: Sequence[Symptom]) -> None:
     more = f", and {len(texts) - 3} more" if len(texts) > 3 else ""
     effect.count = len({symptom.server for symptom in symptoms})
     effect.seen = ", ".join(texts[:3]) + more
+
+
+def no_effect_reason(observed: str, period: str = "") -> str:
+    """Explain why a command does not count as a fault. `observed` describes changes that may have another cause."""
+    if observed:
+        return f"had no confirmed effect{period}: {observed}"
+    return f"had no effect: no server or client showed a change{period}"
 
 
 def distinct_texts(symptoms: Sequence[Symptom]) -> list[str]:

@@ -10,7 +10,7 @@ that db2's position last changed at 5.0 s, and a write that began later is ackno
 
 import ssl
 import threading
-from collections import defaultdict, deque
+from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field, replace
@@ -20,6 +20,7 @@ from typing import Final
 
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Outcome
+from splitbrain.reports.formatting.text import pluralize, sanitize_text
 from splitbrain.support.units import MILLISECOND, SECOND
 from splitbrain.systems.database import Site
 from splitbrain.systems.external.cluster_client import LEADER, ClusterClient, Status
@@ -39,7 +40,7 @@ MIN_SLOW_PERIOD_NS: Final = 2 * SECOND
 WRITES: Final = ("write", "add", "transfer")
 SILENT: Final = "did not respond"
 SLOW: Final = "responded slowly"
-TIMED_OUT: Final = "left operations unanswered"
+TIMED_OUT: Final = "left operations with an unknown outcome"
 
 
 @dataclass(frozen=True)
@@ -83,6 +84,7 @@ class Observers:
         self._now = now
         self._on_role = role  # Called with (server, role) after each poll.
         self._symptoms: list[Symptom] = []
+        self._errors: list[tuple[int, str]] = []  # The time and text of each operation's error.
         self._closed = threading.Event()
         self._lock = threading.Lock()
         for name, status in statuses.items():
@@ -115,6 +117,17 @@ class Observers:
         already_present = {str(symptom) for symptom in recent if symptom.seen < since}
         return [symptom for symptom in recent if symptom.seen >= since and str(symptom) not in already_present]
 
+    def error_summary(self, since: int) -> str:
+        """Describe the operations' errors since that time, even if they are no symptom. Return "" if there are none."""
+        with self._lock:
+            errors = Counter(text for time, text in self._errors if time >= since)
+            earlier = len(self._errors) - errors.total()
+        if not errors:
+            return ""
+        [(text, count)] = errors.most_common(1)
+        example = f'{count:,} × "{sanitize_text(text, 80)}"'
+        return f"{pluralize(errors.total(), 'operation')} ended with an error ({example}), against {earlier:,} before"
+
     def was_silent(self, since: int) -> bool:
         """Return whether any poll has failed since that time."""
         return any(symptom.text == SILENT for symptom in self._since(since))
@@ -136,10 +149,12 @@ class Observers:
             problems.append(f"{' and '.join(leaders)} were leaders at the same time")
         return list(dict.fromkeys(problems))
 
-    def record_completion(self, name: str, op: Invocation, outcome: Outcome) -> None:
+    def record_completion(self, name: str, op: Invocation, outcome: Outcome, error: str | None = None) -> None:
         """Record the completion of an operation that was sent to this server or proxy."""
         with self._lock:
             now = self._now()
+            if error:
+                self._errors.append((now, error))
             if outcome == "info":  # The result is unknown, as after a timeout.
                 self._add_symptom(name, TIMED_OUT, op.time)
                 return

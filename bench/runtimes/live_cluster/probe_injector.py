@@ -10,7 +10,7 @@ from splitbrain.systems.running.engine import format_command
 from ...definition.probe import Probe
 from ..actions import FaultsOver
 from .host_load import LoadMonitor, has_symptom_beyond_load
-from .injector import CommandInjector, describe_symptoms, distinct_texts
+from .injector import CommandInjector, describe_symptoms, distinct_texts, no_effect_reason
 from .observers import Symptom
 from .steps import probe_step
 
@@ -68,15 +68,16 @@ class ProbeInjector(CommandInjector):
 
         effect = self.effects.get(unit.fault.unit) or self._report_start(unit, symptoms, since)
         all_symptoms = self._observers.symptoms(since) if symptoms else []  # The recovery may have added some.
+        errors = self._observers.error_summary(since)
         if all_symptoms:
             describe_symptoms(effect, all_symptoms)
+            if errors:
+                effect.seen += f"; {errors}"
             effect.targets = tuple(sorted({symptom.server for symptom in all_symptoms}))
             effect.stopped = all_symptoms[-1].seen
 
-        period = f"while it ran and for {probe.after / SECOND:g} s after it (--after)"
-        change = "a clear change" if ignored else "a change"
-        self._record_effectiveness(
-            f"{command_text} had no effect: no server or client showed {change} {period}", bool(all_symptoms)
-        )
+        period = f" while it ran and for {probe.after / SECOND:g} s after it (--after)"
+        reason = no_effect_reason(errors or ", ".join(ignored[:3]), period)
+        self._record_effectiveness(f"{command_text} {reason}", bool(all_symptoms))
         self._report_stop(effect)
         self._on_event(FaultsOver())

@@ -219,8 +219,8 @@ class LiveClusterRuntime(BaseRuntime[CommandInjector]):
         if isinstance(event, Undone | HostLost):
             self._reconnect(first=0)
         if isinstance(event, Completed):
-            self._observe(event.operation, event.outcome)
             event = msgspec.structs.replace(event, error=event.error and self._cluster.masked(event.error))
+            self._observe(event.operation, event.outcome, event.error)
         return [event]
 
     def record(self) -> RuntimeRecord:
@@ -370,12 +370,12 @@ class LiveClusterRuntime(BaseRuntime[CommandInjector]):
         contact = partial(self._contact, number)
         return Client(f"c{number}", self._launcher, WorkerLocation(), contact, self._inbox, self._recorder)
 
-    def _observe(self, operation: int, outcome: Outcome) -> None:
+    def _observe(self, operation: int, outcome: Outcome, error: str | None = None) -> None:
         """Pass an operation's outcome to the observers, which treat timeouts, refusals and slowness as symptoms."""
         if operation in self._pending_operations:
             thread, op = self._pending_operations.pop(operation)
             self._observers.record_completion(
-                self._recorder.server_of(operation) or self._contact(thread).name, op, outcome
+                self._recorder.server_of(operation) or self._contact(thread).name, op, outcome, error
             )
 
     def _reconnect(self, first: int) -> None:

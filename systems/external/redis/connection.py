@@ -90,7 +90,7 @@ class Client:
                 half_timeout_ms = int(self._site.timeout * 500)
                 acknowledged = self._link.wait(self._replicas, half_timeout_ms)
             except RedisError as error:
-                raise Unknown(error_summary(error)) from None
+                raise Unknown(error_text(error)) from None
             if acknowledged < self._replicas:
                 raise Unknown(f"{acknowledged} of {self._replicas} replicas acknowledged the write")
         return response
@@ -116,15 +116,22 @@ class Client:
                 self._link.close()
                 self._deposed = True
             if pool.commands_sent > 1:
-                raise Unknown(f"{error_summary(error)} (after a retry)") from None
-            raise (Refused if had_no_effect(error) else Unknown)(error_summary(error)) from None
+                raise Unknown(f"{error_text(error)} (after a retry)") from None
+            raise (Refused if had_no_effect(error) else Unknown)(error_text(error)) from None
         except RedisError as error:
-            raise Unknown(error_summary(error)) from None
+            raise Unknown(error_text(error)) from None
 
 
 def had_no_effect(error: RedisError) -> bool:
-    """Return whether the error is definite. redis-py moves the codes that it knows from the text to `status_code`."""
-    return is_definite(f"{error.status_code} {error}" if error.status_code else str(error))
+    """Return whether the error is definite."""
+    return is_definite(error_text(error))
+
+
+def error_text(error: Exception) -> str:
+    """Return the error with its code. redis-py moves the codes that it knows from the text to `status_code`."""
+    code = error.status_code if isinstance(error, RedisError) else None
+    text = error_summary(error)
+    return f"{code} {text}" if code and text.partition(" ")[0] != code else text
 
 
 def key_of(site: Site, name: str) -> str:

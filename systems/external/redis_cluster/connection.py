@@ -19,8 +19,8 @@ from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value
 
 from ...database import Refused, Site, Unknown
-from ..drivers import error_summary, is_strict, os_errors, server_at
-from ..redis.connection import COMPARE_AND_SET, ELEMENTS, had_no_effect, key_of
+from ..drivers import is_strict, os_errors, server_at
+from ..redis.connection import COMPARE_AND_SET, ELEMENTS, error_text, had_no_effect, key_of
 
 ERRORS: Final = (RedisError, RedisClusterException)
 COMMANDS: Final = ("GET", "SMEMBERS", "SET", "EVAL", "SADD")
@@ -60,7 +60,7 @@ class Client:
             # has no effect. With `driver=defaults`, an earlier attempt may have been applied.
             is_only_attempt = is_strict(self._site) or len(self._asked) == 1
             rejected = is_only_attempt and isinstance(error, ResponseError) and had_no_effect(error)
-            raise (Refused if rejected or not self._asked else Unknown)(error_summary(error)) from None
+            raise (Refused if rejected or not self._asked else Unknown)(error_text(error)) from None
 
     def remove(self) -> None:
         """Delete the run's keys. Raises OSError."""

@@ -12,8 +12,10 @@ from pathlib import Path
 
 import pytest
 from click.shell_completion import ShellComplete
+from samples.handmade import record
 
 from splitbrain.bench.cli.commands import COMMANDS, EXAMPLES, cli
+from splitbrain.bench.cli.run_output import advice_lines
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.storage.run_directory import find_run, read_recorded
@@ -65,6 +67,12 @@ def test_an_inconclusive_run_gets_advice(cli):
     text = cli("run raft --faults late.json --operations 5 --seed 1", expect=2).output
     assert "INCONCLUSIVE" in text
     assert "No fault was tested. Try" in text
+
+
+@pytest.mark.parametrize("grade", ["inert", "vacuous", "unknown"])
+def test_the_advice_after_a_probe_names_only_its_options(cli, grade):
+    (advice,) = advice_lines(record(grade=grade, facts=(("command", "true"),)), None)
+    assert set(re.findall(r"--[\w-]+", advice.text)) <= set(cli("probe --help", expect=0).output.split())
 
 
 def test_the_examples_in_the_help_are_accepted():

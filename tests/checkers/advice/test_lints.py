@@ -90,6 +90,7 @@ def test_warns_about_observed_failed_writes() -> None:
     steps: list[Step] = [(0, "write", 1, None, "fail", 0, 1), (1, "read", None, 1, "ok", 2, 3)]
     [text] = lints(build(steps))
     assert text.startswith("1 operation failed, but its effect was observed (first: operation 0)")
+    assert '(first: operation 0, "TRYAGAIN later")' in lints(build(steps, error="TRYAGAIN later"))[0]
     again: list[Step] = [*steps, (2, "write", 1, None, "info", 4, 5)]
     assert not any("effect was observed" in text for text in lints(build(again)))
 

@@ -11,6 +11,7 @@ from splitbrain.histories.event import NemesisEvent
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Outcome
 from splitbrain.nemesis.fault import Effect
+from splitbrain.reports.events.rows import row_of
 from splitbrain.reports.events.schema import Trace
 from splitbrain.reports.html.run_page import render
 from splitbrain.reports.model.checked_run import CheckedRun
@@ -20,6 +21,7 @@ from splitbrain.reports.trace.external.faults import injected_faults
 from splitbrain.reports.trace.external.observed import ExternalTimeline
 from splitbrain.reports.trace.from_history import trace_of_history
 from splitbrain.reports.trace.from_programs import trace_of_programs
+from splitbrain.reports.trace.history_events import completion_event
 from splitbrain.reports.traffic.contacts import Contacts
 from splitbrain.reports.traffic.transfer import Transfer
 
@@ -45,6 +47,13 @@ def test_a_lost_element_of_a_queue_is_followed_through_the_fault_to_the_empty_qu
     history = build([(0, "enqueue", "a", None, "ok", 0, 1), last], nemesis=fault)
     trace = traced(history, [total_queue().check(history, Budget())], None)
     assert outline(trace) == [(1, "complete"), (3, "fault"), (5, "heal"), (9, "complete")]
+
+
+def test_the_row_of_a_rejection_shows_its_error() -> None:
+    history = build([(0, "write", 1, None, "fail", 0, 1)], error="TRYAGAIN later")
+    event = completion_event(CheckedRun(record(), history, []), history.operations[0], "c0", "n1")
+    assert row_of(event).text.endswith(": failed (TRYAGAIN later)")
+    assert "TRYAGAIN" not in event.text  # Redacted reports include it.
 
 
 def test_a_system_that_did_not_recover_is_shown_by_the_server_that_refuses_and_its_last_fault() -> None:

@@ -191,6 +191,12 @@ def test_a_listed_error_is_definite(name: str) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("reply", ["TRYAGAIN upstream lost", "ERR upstream timeout", "BUSY script"])
+def test_a_redis_error_is_recorded_with_its_code(reply: str) -> None:
+    assert {error for *_, error in results("redis", "register", CAS, reply)} == {reply}
+
+
+@pytest.mark.slow
 def test_redis_6_wraps_the_listed_errors_of_a_script() -> None:
     wrapper = "ERR Error running script (call to f_1a): @user_script:4: @user_script: 4: "
     assert {outcome for outcome, *_ in results("redis", "register", CAS, wrapper + "-READONLY replica")} == {"fail"}

@@ -4,6 +4,7 @@ import pytest
 
 from splitbrain import Invocation
 from splitbrain.bench.runtimes.live_cluster.host_load import LoadMonitor, has_symptom_beyond_load
+from splitbrain.bench.runtimes.live_cluster.injector import no_effect_reason
 from splitbrain.bench.runtimes.live_cluster.observers import SILENT, SLOW, WINDOW_OPERATIONS, Observers, Symptom
 from splitbrain.histories.operation import Outcome
 from splitbrain.support.units import MILLISECOND, SECOND
@@ -47,6 +48,25 @@ def test_latency_and_refusals_are_symptoms() -> None:
     assert watched.symptoms("read", Status("replica"), milliseconds=50) == set()
     assert watched.symptoms("read", Status("replica"), milliseconds=200) == {"a responded slowly"}
     assert watched.symptoms("read", Status("replica"), "fail") == {"a refused operations"}
+
+
+@pytest.mark.parametrize(
+    ("outcome", "symptoms"), [("fail", set()), ("info", {"left operations with an unknown outcome"})]
+)
+def test_errors_are_reported_even_if_they_confirm_no_fault(outcome: Outcome, symptoms: set[str]) -> None:
+    watched = Watched()
+    observers = watched.observers
+    write = Invocation(operation=0, process=0, f="write", time=0)
+    observers.record_completion("a", write, "fail", "conflict")
+    since = watched.now = 5 * SECOND
+    assert no_effect_reason(observers.error_summary(since)) == "had no effect: no server or client showed a change"
+
+    for error in ("conflict", "upstream lost", "upstream lost"):
+        observers.record_completion("a", write, outcome, error)
+    assert {symptom.text for symptom in observers.symptoms(since)} == symptoms
+    assert no_effect_reason(observers.error_summary(since)) == (
+        'had no confirmed effect: 3 operations ended with an error (2 × "upstream lost"), against 1 before'
+    )
 
 
 def test_brief_slowness_is_not_a_symptom() -> None:
