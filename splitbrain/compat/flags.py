@@ -109,9 +109,12 @@ class CompatFlags(Struct, frozen=True):
     """Whether a search has dense walks, varies the system's knobs, and gives some random runs five servers."""
     ends_stuck_recovery: bool = True
     """Whether a run of external servers ends once a whole liveness bound has passed without any success."""
+    seeds_openssl: bool = True
+    """Whether OpenSSL's random numbers in a Python server depend only on the seed, and not on heap addresses."""
 
 
 _PLANNER_8: Final = CompatFlags(
+    seeds_openssl=False,
     has_dense_search=False,
     has_strict_http=False,
     ends_stuck_recovery=False,

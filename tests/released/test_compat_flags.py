@@ -59,6 +59,7 @@ RUNS = {
     "requires_go_lock_count": "go",
     "runs_as_docker": "app-4",
     "runs_threads_during_syncs": "service-kill",
+    "seeds_openssl": "openssl",
     "separates_file_errors": "file-errors",
     "separates_file_systems": "machine-7",
     "sets_login_variables": "machine-7",

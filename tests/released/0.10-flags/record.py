@@ -59,6 +59,7 @@ RUNS = {
     "roles": test("servers:with_roles", 2, time="10s", rate=1),
     "compared": test("servers:compared", 8),
     "http": test("servers:http", 6, clients=1, keys=1, operations=30),
+    "openssl": test("random_ids:system", 8),
     "go": test("servers:go", 7, faults="stall", operations=20),
     "pysyncobj": test("pysyncobj", 7, mode="simulated", clients=1, operations=4, time="1s"),
     "app-4": test("app/compose.yaml", 4, **APPLICATION),

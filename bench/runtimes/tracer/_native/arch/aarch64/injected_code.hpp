@@ -91,6 +91,30 @@ counter_code_end:
     .popsection
 )");
 
+asm(R"(
+    .pushsection .rodata
+    .balign 4
+seeded_fill:                        // fills the x2 bytes at x1 from getrandom, and returns 1
+    hint 34                         // bti c
+    mov x9, x1
+    mov x1, x2
+    mov x2, 0
+1:  mov x0, x9
+    mov x8, 278                     // getrandom, which may fill only a part
+    svc 0
+    add x9, x9, x0
+    subs x1, x1, x0
+    b.ne 1b
+    mov w0, 1
+    ret
+seeded_fill_end:
+    .popsection
+)");
+
+#pragma GCC visibility push(hidden)
+extern "C" const char seeded_fill[], seeded_fill_end[];
+#pragma GCC visibility pop
+
 namespace tracer::arch {
 
 constexpr Word vdso_address = 0xffff'0000'0000;
@@ -121,5 +145,8 @@ inline std::optional<Detour> select_detour(Word select, Word first_bytes) {
 }
 
 inline std::string_view random_device_patch() { return {}; }  // None is needed: libstdc++ asks the kernel.
+
+// The replacement for OpenSSL's RAND_bytes_ex (../../openssl_random.hpp).
+inline std::string_view rand_bytes_patch() { return {seeded_fill, size_t(seeded_fill_end - seeded_fill)}; }
 
 }  // namespace tracer::arch

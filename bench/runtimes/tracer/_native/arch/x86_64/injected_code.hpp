@@ -116,11 +116,24 @@ seeded_draw:                        # returns four bytes of getrandom in eax
     pop %rax
     ret
 seeded_draw_end:
+
+seeded_fill:                        # fills the rdx bytes at rsi from getrandom, and returns 1
+    mov %rsi, %rdi
+    mov %rdx, %rsi
+    xor %edx, %edx
+1:  mov $318, %eax                  # getrandom, which may fill only a part
+    syscall
+    add %rax, %rdi
+    sub %rax, %rsi
+    jnz 1b
+    mov $1, %eax
+    ret
+seeded_fill_end:
     .popsection
 )");
 
 #pragma GCC visibility push(hidden)
-extern "C" const char vdso_time[], vdso_getcpu[], seeded_draw[], seeded_draw_end[];
+extern "C" const char vdso_time[], vdso_getcpu[], seeded_draw[], seeded_draw_end[], seeded_fill[], seeded_fill_end[];
 #pragma GCC visibility pop
 
 namespace tracer::arch {
@@ -153,5 +166,8 @@ inline std::optional<Detour> select_detour(Word select, Word first_bytes) {
 
 // The replacement for std::random_device's use of rdseed and rdrand (../../random_device.hpp).
 inline std::string_view random_device_patch() { return {seeded_draw, size_t(seeded_draw_end - seeded_draw)}; }
+
+// The replacement for OpenSSL's RAND_bytes_ex (../../openssl_random.hpp).
+inline std::string_view rand_bytes_patch() { return {seeded_fill, size_t(seeded_fill_end - seeded_fill)}; }
 
 }  // namespace tracer::arch
