@@ -9,13 +9,13 @@ from traced import needs_namespaces, needs_tracer, require
 
 from splitbrain import run
 
-pytestmark = [needs_tracer, needs_namespaces, pytest.mark.slow, pytest.mark.long]
+pytestmark = [needs_tracer, needs_namespaces, pytest.mark.servers, pytest.mark.slow, pytest.mark.long]
 
 SERVERS = Path(__file__).parents[2] / "benchmarks" / "databases" / "servers"
 
 
 def assert_passes_and_replays(declaration: Path) -> None:
-    first = run(str(declaration), faults="none", operations=50, seed=1)
+    first = run(str(declaration), mode="simulated", faults="none", operations=50, seed=1)
     assert first.grade == "valid", first.record.sentence
     second = run(first.test)
     assert second.record.event_log == first.record.event_log != ""
