@@ -14,8 +14,8 @@ from msgspec.structs import asdict, replace
 
 from splitbrain.checkers.checker import Checker
 from splitbrain.checkers.verdict import Verdict
-from splitbrain.errors import RunDirectoryError
-from splitbrain.histories.event import Event
+from splitbrain.errors import RunDirectoryError, UsageError
+from splitbrain.histories.event import Completion, Event
 from splitbrain.histories.formats import jsonl
 from splitbrain.histories.history import History
 from splitbrain.histories.journal import Journal
@@ -124,6 +124,7 @@ class RunWriter:
         self._plan = plan
         self._is_deferred = deferred
         self._journal_error = ""
+        self._has_success = False
         self._run_dir = (
             None if requested_path is None or deferred else RunDirectory(requested_path, stored_test(), plan)
         )
@@ -138,7 +139,8 @@ class RunWriter:
             self.close()
             if error is not None:
                 self._run_dir.remove_if_empty()
-                if self._run_dir.has_events():
+                is_misconfigured = isinstance(error, UsageError) and not self._has_success
+                if self._run_dir.has_events() and not is_misconfigured:
                     history = self._run_dir.path / HISTORY
                     error.add_note(f"the recorded history is saved; check it with: {replay_command(history, 'check')}")
 
@@ -159,6 +161,7 @@ class RunWriter:
 
     def write(self, event: Event) -> None:
         """Append an event to the journal, unless an earlier write failed."""
+        self._has_success = self._has_success or (isinstance(event, Completion) and event.outcome == "ok")
         if self._run_dir is not None and not self._journal_error:
             try:
                 self._run_dir.journal.write(event)

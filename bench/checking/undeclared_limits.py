@@ -85,7 +85,7 @@ def with_failed_undo(record: RunRecord, run: FinishedRun, verdicts: Sequence[Ver
     failures = list(failures_of(CheckedRun(record, run.history, verdicts)))
     if _has_definite_failure(failures, record.healed_at) or not failures:
         return record
-    sentence = f"{run.runtime.failed_undo}; fix that step or the server, because this may explain: {failures[0].cause}"
+    sentence = f"{run.runtime.failed_undo}; fix that step or the server{_may_explain(failures[0])}"
     record = replace(record, warnings=tuple(text for text in record.warnings if text != run.runtime.failed_undo))
     return as_unconfirmed(record, setup_codes.FAILED_UNDO, sentence, failures[0].name)
 
@@ -99,7 +99,7 @@ def with_failed_after_start(record: RunRecord, run: FinishedRun, verdicts: Seque
         return replace(record, warnings=(*record.warnings, run.runtime.failed_after_start))
     sentence = f"{run.runtime.failed_after_start}; fix that function or the server"
     if failures:
-        sentence += f", because this may explain: {failures[0].cause}"
+        sentence += _may_explain(failures[0])
     return as_unconfirmed(record, setup_codes.FAILED_AFTER_START, sentence, failures[0].name if failures else "")
 
 
@@ -108,6 +108,10 @@ def is_undecided_exit(crash: Crash, run: RunMetrics) -> bool:
     if crash.excuse == DISK_STALL:
         return not run.tolerance_of(crash.node).watchdog
     return crash.excuse == "idle" and not run.tolerance_of(crash.node).expiry
+
+
+def _may_explain(failure: Failure) -> str:
+    return f", because this may explain the run's failure ({failure.name})"
 
 
 def _unconfirmed_failures(run: RunMetrics) -> Iterator[_Unconfirmed]:

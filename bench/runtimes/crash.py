@@ -26,7 +26,7 @@ from splitbrain.reports.formatting.crash_text import FATAL_LEVEL, quoted_log
 from splitbrain.reports.formatting.normalize import normalize_message
 from splitbrain.reports.formatting.text import encodable
 from splitbrain.reports.model.origin import CRASH, Origin, exit_name
-from splitbrain.support.tracebacks import file_of, first_cause, line_of, own_frames
+from splitbrain.support.tracebacks import file_of, first_cause, line_of, own_frames, path_of
 from splitbrain.support.units import SECOND
 from splitbrain.systems.course_lab import CourseLab
 from splitbrain.systems.lab_code import solution_stack
@@ -290,7 +290,7 @@ def origin_of(error: BaseException) -> Origin:
     while len(frames) > 1 and _raises_for_caller(frames[-1][0], root_cause):
         frames.pop()
     frame, line = frames[-1]
-    statement = linecache.getline(frame.f_code.co_filename, line).strip()
+    statement = linecache.getline(path_of(frame), line).strip()
     function = frame.f_code.co_qualname
     return Origin(
         CRASH, error=error_class, file=encodable(file_of(frame)), function=function, line=line, statement=statement
@@ -370,7 +370,7 @@ def message_with_line(error: BaseException) -> str:
 
 def _with_line(text: str, error: BaseException) -> str:
     line = line_of(error)
-    return encodable(f"{text} ({line})" if line else text)
+    return encodable(f"{text} ({line})" if line and f"({line})" not in text else text)
 
 
 def describe_exception(error: BaseException) -> str:

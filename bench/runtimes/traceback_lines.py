@@ -8,7 +8,7 @@ from typing import Final
 
 from splitbrain.reports.events.values import encode, text
 from splitbrain.reports.formatting.text import encodable, truncate_text
-from splitbrain.support.tracebacks import file_of, own_frames
+from splitbrain.support.tracebacks import file_of, own_frames, path_of
 
 MAX_FRAMES: Final = 6
 """Number of frames that are shown, the innermost ones."""
@@ -37,7 +37,7 @@ def traceback_lines(error: BaseException) -> tuple[str, ...]:
 
 
 def _source(frame: FrameType, line: int) -> str:
-    return linecache.getline(frame.f_code.co_filename, line).strip()
+    return linecache.getline(path_of(frame), line).strip()
 
 
 def _values(frame: FrameType, line: int) -> Iterator[str]:

@@ -34,15 +34,19 @@ def line_of(error: BaseException) -> str:
 
     Prefer the innermost frame outside libraries and the bench, where the code's author would look first.
     """
-    first = first_cause(error)
-    frames = [
-        frame for frame in traceback.extract_tb(first.__traceback__) if not frame.filename.startswith((_BENCH, "<"))
-    ]
-    outside_libraries = [frame for frame in frames if not frame.filename.startswith(_LIBRARIES)]
-    user_frames = [frame for frame in outside_libraries if not frame.filename.startswith(_PACKAGE)]
-    for frame in reversed(user_frames or outside_libraries or frames):
-        return f"{Path(frame.filename).name}:{frame.lineno}"
+    frames = [(path_of(frame), line) for frame, line in traceback.walk_tb(first_cause(error).__traceback__)]
+    outside_bench = [(path, line) for path, line in frames if not path.startswith((_BENCH, "<"))]
+    outside_libraries = [(path, line) for path, line in outside_bench if not path.startswith(_LIBRARIES)]
+    user_frames = [(path, line) for path, line in outside_libraries if not path.startswith(_PACKAGE)]
+    for path, line in reversed(user_frames or outside_libraries or outside_bench):
+        return f"{Path(path).name}:{line}"
     return ""
+
+
+def path_of(frame: FrameType) -> str:
+    """Return a frame's source file. cloudpickle erases it from the lambdas and closures that it sends to workers."""
+    path = frame.f_code.co_filename
+    return str(frame.f_globals.get("__file__") or path) if path == "<dynamic-code>" else path
 
 
 def is_programming_error(error: BaseException) -> bool:
@@ -53,7 +57,7 @@ def is_programming_error(error: BaseException) -> bool:
 def own_frames(error: BaseException) -> list[tuple[FrameType, int]]:
     """The frames of a system's own code with their lines, in the traceback of the error that caused this one."""
     frames = traceback.walk_tb(first_cause(error).__traceback__)
-    return [(frame, line) for frame, line in frames if is_own(frame.f_code.co_filename)]
+    return [(frame, line) for frame, line in frames if is_own(path_of(frame))]
 
 
 @cache
@@ -67,7 +71,7 @@ def is_own(filename: str) -> bool:
 
 def file_of(frame: FrameType) -> str:
     """The file of a frame from its top-level package on, as in `store/server.py`."""
-    return _file(frame.f_code.co_filename, str(frame.f_globals.get("__name__")))
+    return _file(path_of(frame), str(frame.f_globals.get("__name__")))
 
 
 @cache

@@ -11,13 +11,16 @@ from datetime import UTC, datetime
 from functools import lru_cache
 from os import PathLike
 from pathlib import Path
-from typing import Final
+from typing import Final, NoReturn
 
 from splitbrain.errors import UsageError
 
 # OpenSSL's X509_V_ERR codes.
 _WRONG_TIME: Final = (9, 10)
 _WRONG_NAME: Final = (62, 64)
+# OpenSSL's reason codes.
+_WRONG_KEY: Final = ("KEY_VALUES_MISMATCH", "KEY_TYPE_MISMATCH", "NO_CERTIFICATE_ASSIGNED")
+_TOO_WEAK: Final = ("EE_KEY_TOO_SMALL", "CA_KEY_TOO_SMALL", "CA_MD_TOO_WEAK")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -93,22 +96,39 @@ def _context(ca: Path | None, cert: Path | None, key: Path | None, verify: bool,
     """The files' contents are part of the cache key, because a server may create a certificate at each start."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.sslsocket_class = _TlsSocket
-    try:
-        if not verify:
-            context.check_hostname = False
-            context.verify_mode = ssl.CERT_NONE
-        elif ca:
-            context.load_verify_locations(ca)
-        else:
-            context.load_default_certs()
-    except ssl.SSLError:
-        raise UsageError(f"Tls(): cannot load {ca}: pass a PEM certificate") from None
-    try:
-        if cert:
-            context.load_cert_chain(cert, key, password="")  # Without a password, OpenSSL would prompt for one.
-    except ssl.SSLError:
-        raise UsageError(f"Tls(): cannot load {cert}: pass a PEM certificate and its unencrypted `key`") from None
+    if not verify:
+        context.check_hostname = False
+        context.verify_mode = ssl.CERT_NONE
+    elif ca:
+        _load_certificates(context, ca)
+    else:
+        context.load_default_certs()
+    if cert:
+        _load_client_certificate(context, cert, key or cert)
     return context
+
+
+def _load_certificates(context: ssl.SSLContext, path: Path) -> None:
+    try:
+        context.load_verify_locations(path)
+    except ssl.SSLError:
+        raise UsageError(f"Tls(): cannot load {path}: pass a PEM certificate") from None
+
+
+def _load_client_certificate(context: ssl.SSLContext, cert: Path, key: Path) -> None:
+    def refuse_passphrase() -> NoReturn:
+        raise UsageError(f"Tls(): the key in {key} is encrypted: decrypt it with `openssl pkey`")
+
+    try:
+        context.load_cert_chain(cert, key, password=refuse_passphrase)
+    except ssl.SSLError as error:
+        if error.reason in _WRONG_KEY:
+            raise UsageError(f"Tls(): the key in {key} does not match {cert}: pass that certificate's key") from None
+        # OpenSSL does not say which file is malformed, so try the certificate alone.
+        _load_certificates(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), cert)
+        if error.reason in _TOO_WEAK:
+            raise UsageError(f"Tls(): {cert} is too weak for OpenSSL ({error.reason}): issue a new one") from None
+        raise UsageError(f"Tls(): cannot load a private key from {key}: pass a PEM key as `key`") from None
 
 
 def _remedy(verify_code: int) -> str:

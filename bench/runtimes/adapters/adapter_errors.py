@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from splitbrain.errors import ContractError, SplitbrainError
+from splitbrain.support.tracebacks import line_of, own_frames
 
 from ..file_limit import out_of_files
 
@@ -16,4 +17,6 @@ def calling(method: str, server: str) -> Iterator[None]:
     except Exception as error:
         if isinstance(error, SplitbrainError) or out_of_files(error):
             raise
-        raise ContractError(f"{method} for {server}: {type(error).__name__}: {error}") from error
+        location = f" ({line_of(error)})" if own_frames(error) else ""
+        wrapped = ContractError(f"{method} for {server}: {type(error).__name__}: {error}{location}")
+        raise wrapped.with_traceback(error.__traceback__) from error  # A worker sends the traceback, but no cause.

@@ -94,13 +94,15 @@ class TestRuns:
         record = run(f"sealed_stores:{name}", schedule=[KILL], time="3s", seed=1).record
         assert (record.grade, record.reason_code, blocks_pass(record)) == ("unknown", "failed-after-start", True)
         assert record.sentence.startswith("after_start did not succeed on n1 within 3 s: Refused")
+        assert record.sentence.endswith("the run's failure (liveness)" if name == "stays_sealed" else "the server")
 
     @pytest.mark.parametrize(
         ("name", "message"),
         [
             ("never_unsealed", r"after_start did not succeed on n1 within 3 s: Refused: not with \*+ "),
             ("not_unsealed", r"sealed for \*+'"),
-            ("buggy", "after_start for n1 raised AttributeError"),
+            ("buggy", r"after_start for n1 raised AttributeError.* \(sealed_stores.py:\d+\)"),
+            ("buggy_set_up", r"^set_up for n1: KeyError: 'y' \(sealed_stores.py:\d+\)$"),
             ("misspelled", "^set_up has not returned the secret 'tokn': choose from token$"),
         ],
     )

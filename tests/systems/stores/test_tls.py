@@ -3,6 +3,7 @@
 import gzip
 import socket
 import ssl
+import subprocess
 import threading
 from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
@@ -77,6 +78,12 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     path = tmp_path_factory.mktemp("certificates")
     for name in ("n1", "n3", "client"):
         create_certificate(path, name)
+    for arguments in (
+        "pkey -in client.key -aes128 -passout pass:secret -out encrypted.key",
+        "genpkey -algorithm ed25519 -out ed25519.key",
+        "req -x509 -newkey rsa:512 -nodes -subj /CN=weak -keyout weak.key -out weak.crt",
+    ):
+        subprocess.run(["openssl", *arguments.split()], cwd=path, check=True, capture_output=True)
     return path
 
 
@@ -120,7 +127,12 @@ def test_a_failed_handshake_is_a_definite_failure(folder: Path, received: bytes)
         ({"server_name": "{nam}"}, "unknown field"),
         ({"ca": "missing.crt"}, "there is no file"),
         ({"ca": "n1.key"}, "cannot load .*n1.key"),
-        ({"cert": "client.crt", "key": "n1.key"}, "cannot load .*client.crt"),
+        ({"cert": "client.crt", "key": "n1.key"}, "n1.key does not match .*client.crt"),
+        ({"cert": "client.crt", "key": "ed25519.key"}, "ed25519.key does not match"),
+        ({"cert": "client.crt", "key": "encrypted.key"}, "encrypted.key is encrypted"),
+        ({"cert": "client.crt"}, "cannot load a private key from .*client.crt"),
+        ({"cert": "n1.key", "key": "client.key"}, "n1.key: pass a PEM certificate"),
+        ({"cert": "weak.crt", "key": "weak.key"}, "weak.crt is too weak"),
         ({"key": "client.key"}, "key needs `cert`"),
         ({"verify": "ca.pem"}, "pass True or False"),
     ],
@@ -169,16 +181,24 @@ def test_a_simulated_run_replays_exactly(declaration: str, monkeypatch: pytest.M
 
 @needs_tracer
 @pytest.mark.slow
-def test_the_simulated_date_decides_whether_a_certificate_is_valid(declaration: str) -> None:
-    with pytest.raises(UsageError, match=r"certificate has expired: the run's clock shows 2099-01-01.*--date"):
-        run(declaration, faults="none", seed=1, date="2099-01-01")
+def test_the_simulated_date_decides_whether_a_certificate_is_valid(declaration: str, tmp_path: Path) -> None:
+    with pytest.raises(
+        UsageError, match=r"certificate has expired: the run's clock shows 2099-01-01.*--date"
+    ) as raised:
+        run(declaration, tmp_path / "run", faults="none", seed=1, date="2099-01-01")
+    assert "splitbrain check" not in raised.exconly()
 
 
 @needs_tracer
 @pytest.mark.slow
-def test_a_trace_omits_the_ciphertext(declaration: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_trace_has_source_lines_and_no_ciphertext(
+    declaration: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("SPLITBRAIN_SOURCE", str(Path(__file__).parents[2] / "helpers"))
     monkeypatch.delenv("SPLITBRAIN_DATE")
     kill = Fault(unit=0, family="kill", on="n1", at=SECOND, lasts=SECOND)
     result = run(f"{declaration}:forgets", tmp_path / "run", schedule=[kill], time="4s", seed=1, trials=False)
     trace = gzip.decompress((result.directory / "trace.json.gz").read_bytes()).decode()
     assert [text in trace for text in ("TLS handshake", "TLS data", "17 03 03")] == [True, True, False]
+    assert "No source lines" not in trace
+    assert "def respond" in trace
