@@ -111,9 +111,12 @@ class CompatFlags(Struct, frozen=True):
     """Whether a run of external servers ends once a whole liveness bound has passed without any success."""
     notices_exits_at_once: bool = True
     """Whether a simulated server's crash is handled when it occurs, instead of after the next response or fault."""
+    seeds_openssl: bool = True
+    """Whether OpenSSL's random numbers in a Python server depend only on the seed, and not on heap addresses."""
 
 
 _PLANNER_8: Final = CompatFlags(
+    seeds_openssl=False,
     has_dense_search=False,
     has_strict_http=False,
     ends_stuck_recovery=False,
