@@ -187,7 +187,7 @@ def test_a_row_names_the_function_of_the_store_instead_of_the_timer_of_its_log(t
     tests = seeds("sharded", bug="serves-on", servers=1, faults="none", operations=40)
     result = first(tests, lambda result: "linearizable" in result.found_by)
     rows = [row.cells for row in traced_run(result.test, tmp_path).record.story.main_rows]
-    assert any(row.label == "Store.execute" and row.code.endswith(" execute") for row in rows)
+    assert any(row.label == "Values.execute" and row.code.endswith(" execute") for row in rows)
     assert not any("alone" in row.code + row.note for row in rows)
 
 
