@@ -6,7 +6,7 @@ from splitbrain.histories.event import NemesisEvent
 from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.display import format_fault_detail
 
-from ..events.schema import CLIENT_ERROR, Event
+from ..events.schema import CLIENT_ERROR, TRACEBACK, Event
 from ..formatting.labels import fault_name
 from ..formatting.text import encodable, error_of, format_response, is_timed_out, keyed_request, truncate_text
 from ..model.checked_run import CheckedRun
@@ -73,12 +73,12 @@ def finding_event(finding: Finding) -> Event:
     text = encodable(f"{finding.title}: {finding.sentence}")
     details = {"location": finding.location} if finding.location else {}
     if finding.stack:
-        details["traceback"] = encodable("\n".join(finding.stack))
+        details[TRACEBACK] = encodable("\n".join(finding.stack))
     return Event(id=0, time=finding.time, kind="violation", node=finding.node, text=text, details=details)
 
 
 def crash_event(crash: Crash) -> Event:
-    details = {"traceback": encodable("\n".join(crash.traceback))} if crash.traceback else {}
+    details = {TRACEBACK: encodable("\n".join(crash.traceback))} if crash.traceback else {}
     return Event(id=0, time=crash.time, kind="crash", node=crash.node, text=encodable(crash.sentence), details=details)
 
 

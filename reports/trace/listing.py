@@ -11,7 +11,7 @@ from ..events.applied_commands import applying_line
 from ..events.effects import file_text, ordered_changes
 from ..events.row_context import RowContext
 from ..events.rows import MAX_PAYLOAD_CHARS, cells_of, change_text, field_texts, message_text
-from ..events.schema import COMPLETES, PENDING_TIMERS, Change, Event, FinalState, Json, Location, Trace
+from ..events.schema import COMPLETES, PENDING_TIMERS, TRACEBACK, Change, Event, FinalState, Json, Location, Trace
 from ..events.state import field_changes, state_after
 from ..events.values import has_key, path_text, text
 from ..formatting.text import pluralize, printable, truncate_text
@@ -88,6 +88,8 @@ def listing(
     printer = _Printer(trace, context, width, is_complete=event_filter.all or are_few, is_compact=is_compact)
     yield from printer.events(events)
     with_source = [event for event in events if are_few or event.key is not None]
+    if is_default and (blocked := [event.node for event in events if _is_blocked_call(event, trace)]):
+        with_source = [event for event in with_source if event.executed_by in blocked]
     with_source += [start_event] if start_event else []
     functions = ranked_functions(trace, _with_client_handlers(trace, with_source), start_event, is_library)
     yield from source_lines(functions, trace.origin, width, is_brief=is_default, is_complete=are_few)
@@ -110,6 +112,11 @@ def _start_line(start: Start, trace: Trace) -> Line:
     handler = trace.functions[event.code[0].function]
     place = f"{handler.name} on {event.node} at {milliseconds(event.time - trace.origin)} ms"
     return Line(printable(f"Start at: {place} ({start.reason})"), "strong")
+
+
+def _is_blocked_call(event: Event, trace: Trace) -> bool:
+    """Return whether the event is the run's failure, and reports a handler that never returned."""
+    return event.id == trace.failure and event.kind == "violation" and TRACEBACK in event.details
 
 
 def _with_client_handlers(trace: Trace, events: Sequence[Event]) -> list[Event]:
@@ -194,6 +201,8 @@ class _Printer:
         yield from (Line(f"{_INDENT}raised  {error}", "unsure") for error in event.errors)
         for label, value in event.details.items():
             if label == PENDING_TIMERS and self._is_compact:  # A stuck client's timers are summarized above the events.
+                continue
+            if label == TRACEBACK and _is_blocked_call(event, self._trace):  # So are these stacks.
                 continue
             yield from (
                 Line(f"{_INDENT}{label}: {truncate_text(line, 400)}", "dim") for line in value.splitlines()[:20]

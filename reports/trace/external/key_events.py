@@ -12,7 +12,7 @@ reruns traced the failure to it. `active(faults, 0, time)` returns the faults th
 """
 
 from collections import Counter
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Iterator
 from itertools import filterfalse
 from typing import Final
 
@@ -206,16 +206,42 @@ def _before_assertion(observed: ExternalTimeline, broken: Finding) -> Selected:
     for line in reported[-3:]:
         yield refs.report(line), KeyEventReason("last event of the server", IMPORTANT)
     yield from _last_requests(observed, broken.node, broken.time)
+    if broken.stack:
+        yield from _around_last_send(observed, broken.node, broken.time)
+
+
+def _around_last_send(observed: ExternalTimeline, server: str, until: int) -> Selected:
+    """Select the peers' messages that a blocked server received just before and after its last message to a peer.
+
+    A deadlock is reported seconds after it began, but the server stops sending at once. So the code that kept a lock
+    usually ran for the last request that got a reply, or for a reply to the server's last requests.
+    """
+    sends = (message.sent for _, message in _peer_messages(observed, until) if message.src == server)
+    last_send = max(sends, default=0)
+    received = _received_from_peers(observed, server, until)
+    before = [ref for ref in received if ref.time <= last_send]
+    after = received[len(before) :]
+    for ref in (*before[-1:], *after[:2]):
+        yield ref, KeyEventReason("received around the server's last message to a peer", IMPORTANT)
 
 
 def _last_peer_messages(observed: ExternalTimeline, server: str, until: int) -> Selected:
-    def is_from_peer(message: object) -> bool:
-        return isinstance(message, Transfer) and message.dst == server and message.src in observed.servers.names
-
-    deliveries = (ref for ref in observed.network.refs() if ref.stage == "deliver" and 0 <= ref.time <= until)
-    received = sorted((ref for ref in deliveries if is_from_peer(ref.subject)), key=lambda ref: ref.time)
-    for ref in received[-2:]:
+    for ref in _received_from_peers(observed, server, until)[-2:]:
         yield ref, KeyEventReason("last message from a peer", RELEVANT)
+
+
+def _received_from_peers(observed: ExternalTimeline, server: str, until: int) -> list[Ref]:
+    inbound = (ref for ref, message in _peer_messages(observed, until) if message.dst == server)
+    return sorted((ref for ref in inbound if ref.stage == "deliver"), key=lambda ref: ref.time)
+
+
+def _peer_messages(observed: ExternalTimeline, until: int) -> Iterator[tuple[Ref, Transfer]]:
+    """Yield the sends, deliveries and drops of the messages between servers."""
+    servers = set(observed.servers.names)
+    for ref in observed.network.refs():
+        message = ref.subject
+        if isinstance(message, Transfer) and {message.src, message.dst} <= servers and 0 <= ref.time <= until:
+            yield ref, message
 
 
 def _last_requests(observed: ExternalTimeline, server: str, until: int, since: int = 0) -> Selected:
