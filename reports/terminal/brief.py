@@ -69,9 +69,9 @@ def failure_facts(record: RunRecord, violation: Violation) -> list[Line]:
 
 
 def shrinking_line(small: Size, original: Size, violation: Violation, original_violation: Violation | None) -> Line:
-    text = f"  Shrunk from {pluralize(original.operations, 'operation')} to {small.operations:,}"
-    if small.faults != original.faults:
-        text += f", and from {pluralize(original.faults, 'fault')} to {small.faults:,}"
+    counts = {"operation": (original.operations, small.operations), "fault": (original.faults, small.faults)}
+    changes = [f" from {pluralize(old, noun)} to {new:,}" for noun, (old, new) in counts.items() if old != new]
+    text = "  Shrunk" + ", and".join(changes)
     if small.servers < original.servers:
         text += f"; {pluralize(original.servers - small.servers, 'server')} removed"
     original_key = original_violation.key if original_violation else None

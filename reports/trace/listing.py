@@ -110,7 +110,7 @@ def _starting_handler(trace: Trace) -> Start | None:
 def _start_line(start: Start, trace: Trace) -> Line:
     event = start.event
     handler = trace.functions[event.code[0].function]
-    place = f"{handler.name} on {event.node} at {milliseconds(event.time - trace.origin)} ms"
+    place = f"{handler.name} on {event.executed_by or event.node} at {milliseconds(event.time - trace.origin)} ms"
     return Line(printable(f"Start at: {place} ({start.reason})"), "strong")
 
 

@@ -47,3 +47,8 @@ def test_both_keys_are_named_if_shrinking_changes_the_key() -> None:
     assert shrinking_line(*sizes, original, original).text == "  Shrunk from 9 operations to 2"
     assert shrinking_line(Size(2, 1, 1), Size(9, 1, 3), original, original).text.endswith("; 2 servers removed")
     assert shrinking_line(*sizes, replace(original, key="y"), original).text.endswith("original run failed on key x")
+
+
+def test_a_count_that_shrinking_did_not_change_is_omitted() -> None:
+    violation = violation_in(MISSED_WRITES)
+    assert shrinking_line(Size(57, 1, 3), Size(57, 2, 3), violation, violation).text == "  Shrunk from 2 faults to 1"

@@ -153,7 +153,7 @@ class ProtocolChecker:
 
 
 def _election(report: _Report[Leader]) -> LogLine:
-    return report.event(f"leads term {report.fact.term}")
+    return report.event(f"became leader of term {report.fact.term}")
 
 
 def _excerpts(*commands: str) -> list[str]:

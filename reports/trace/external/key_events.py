@@ -71,6 +71,7 @@ def key_events(observed: ExternalTimeline, selected: Iterable[tuple[Ref, KeyEven
     faults = {fault: reasons[fault.ref] for fault in observed.faults if fault.ref in reasons}
     add(_recoveries(observed, faults, until))
     add(_invocations(observed, reasons))
+    add(_before_elections(observed, reasons))
     return {ref: reason for ref, reason in reasons.items() if ref.time <= until}
 
 
@@ -298,6 +299,16 @@ def _recoveries(observed: ExternalTimeline, faults: dict[InjectedFault, KeyEvent
     errors = (recovery_error(fault, observed.servers.logs, until) for fault in faults if fault.family in KILLS)
     for line in [*filter(None, errors)][:2]:
         yield refs.log(line), KeyEventReason("error after a restart", IMPORTANT)
+
+
+def _before_elections(observed: ExternalTimeline, selected: dict[Ref, KeyEventReason]) -> Selected:
+    """Select the last peer message before each selected election, which is usually the deciding vote."""
+    if observed.servers.roles_are_polled:  # The election may have happened many messages earlier.
+        return
+    for leader in elections(observed, ()):
+        if reason := selected.get(refs.role(leader)):
+            for ref in _received_from_peers(observed, leader.server, leader.start)[-1:]:
+                yield ref, KeyEventReason("last message from a peer before the election", reason.rank)
 
 
 def _invocations(observed: ExternalTimeline, selected: dict[Ref, KeyEventReason]) -> Selected:

@@ -1,12 +1,14 @@
 """The key events and the listing for the invariants that course kits check."""
 
+import pytest
 from msgspec.structs import replace
 from samples.handmade import MS, build, record
 
-from splitbrain.reports.events.schema import Call, Function, Trace
+from splitbrain.reports.events.schema import IMPORTANT, Call, Function, KeyEventReason, Trace
 from splitbrain.reports.model.checked_run import CheckedRun
 from splitbrain.reports.model.record import Finding
-from splitbrain.reports.model.server_record import ServerRecord
+from splitbrain.reports.model.server_record import RoleSpan, ServerRecord
+from splitbrain.reports.trace.external import refs
 from splitbrain.reports.trace.external.builder import Highlights, TraceBuilder
 from splitbrain.reports.trace.external.key_events import failure_events
 from splitbrain.reports.trace.external.observed import ExternalTimeline
@@ -61,3 +63,16 @@ def test_only_the_blocked_servers_source_is_listed() -> None:
     other = replace(second, code=(Call(function=1, lines=(1,)),), executed_by="n3")
     lines = listing(replace(trace, events=(own, other, *rest), functions=functions), Filter(), 120)
     assert [line.text.split()[-1] for line in lines if "func " in line.text] == ["reply()"]
+
+
+def test_the_starting_point_names_the_server_that_ran_the_function() -> None:
+    assert listed(blocked_trace(), node="c3", executed_by="n2").startswith("Start at: handle on n2 ")
+
+
+@pytest.mark.parametrize(("is_polled", "times"), [(False, [20]), (True, [])])
+def test_an_announced_election_shows_the_winners_last_peer_message(is_polled: bool, times: list[int]) -> None:
+    leader = RoleSpan("n2", "leader", 25 * MS, BLOCKED.time)
+    messages = (10, "n1", "n2"), (20, "n3", "n2"), (22, "c0", "n2"), (23, "n3", "n1"), (30, "n1", "n2")
+    observed = timeline(*messages, roles=(leader,), roles_are_polled=is_polled)
+    highlights = Highlights([(refs.role(leader), KeyEventReason("leader change", IMPORTANT))])
+    assert delivery_times(TraceBuilder(observed, highlights).trace()) == times

@@ -94,7 +94,7 @@ def test_a_pass_counts_only_entries_from_several_servers_as_compared() -> None:
     shared = [("n1", entry(1, "a")), ("n2", entry(1, "a"))]
     record = check(*shared, *[("n1", entry(2, "b")), ("n1", leader(1))] * 2)
     assert record.remark == "1 of 2 log entries compared between servers, leaders checked in 1 term"
-    assert [event.text for event in record.events] == ["leads term 1"]
+    assert [event.text for event in record.events] == ["became leader of term 1"]
 
 
 def test_a_pass_names_the_logs_that_stayed_unread() -> None:
