@@ -35,6 +35,8 @@ def message_fields(message: Message, sender: str, receiver: str, event: Event, c
             continue
         text = compact(value, limit)
         if text is None:  # Too long.
+            if message.connection:
+                minor.append(f"{name}=…")
             continue
         if is_request and _is_operation_word(value, context):
             informative.append(text)

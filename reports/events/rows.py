@@ -59,6 +59,8 @@ class Cells(msgspec.Struct, frozen=True, omit_defaults=True):
         payload: Raw data or a log line. This is the only part that a table may truncate.
         note: A remark that is always shown, such as the age of a delayed message.
         code: The source location, such as `server.py:92 on_Put`.
+        marks_omissions: Whether a table adds an ellipsis if it omits a field. Some wire formats leave out zero values,
+            so an external program's message would otherwise seem to lack the field.
     """
 
     place: str
@@ -69,6 +71,7 @@ class Cells(msgspec.Struct, frozen=True, omit_defaults=True):
     note: str = ""
     effects: tuple[str, ...] = ()
     code: str = ""
+    marks_omissions: bool = False
 
     @property
     def as_row(self) -> Row:
@@ -172,6 +175,7 @@ def _message_cells(message: Message, sender: str, receiver: str, event: Event, c
         required_fields=for_clients if {sender, receiver} & context.clients else 0,
         payload=truncate_text(message.data, MAX_PAYLOAD_CHARS) or size,
         note=event.text,
+        marks_omissions=bool(message.connection and fields),
     )
 
 

@@ -147,3 +147,11 @@ def test_the_requests_of_different_operations_do_not_count_as_retries():
 def test_every_width_points_to_the_source(width, effects):
     row = TableRow(time=0, cells=Cells("c0 → s1", "Put", effects=effects, code="server.py:92 on_Put"))
     assert sum("server.py:92" in line.text for line in table_lines([row], 0, width)) == 1
+
+
+@pytest.mark.parametrize(("width", "end"), [(120, "PrevLogTerm=0 Entries=… ×9"), (60, "PrevLogIndex=4 … ×9")])
+def test_an_ellipsis_marks_the_omitted_fields_of_an_external_message(width, end):
+    fields = {"Term": 1, "PrevLogIndex": 4, "PrevLogTerm": 0, "Entries": "long " * 50}
+    trace = make_trace(event("deliver", sender="s2", message=Message("Append", fields, connection=1), text="×9"))
+    _, row = table_lines(trace.main_rows, 0, width)
+    assert row.text.endswith(end)
