@@ -50,11 +50,11 @@ COMPLETES: Final = "completes"
 CLIENT_ERROR: Final = "error"
 UNCAUGHT: Final = "uncaught"
 AFTER_SYNC: Final = "written after the sync"
-TRACEBACK: Final = "traceback"
-"""The label in `Event.details` for the stack of a crash or a blocked call."""
 PENDING_TIMERS: Final = "pending timers"
 """Labels in `Event.details`: the operation that a client's handler completed, an exception that ended a task, the
 storage keys that a handler's sync does not cover, and the timers of a client whose operation is still open."""
+TRACEBACK: Final = "traceback"
+"""The label in `Event.details` for the stack of a crash or a blocked call."""
 
 
 class _Record(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):

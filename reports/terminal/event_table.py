@@ -195,13 +195,14 @@ def _event_lines(cells: Cells, width: int, height: int) -> list[str]:
     start = " ".join(filter(None, (cells.label, truncate_text(cells.payload, MAX_PAYLOAD_CHARS))))
     parts = [start, *cells.fields[: cells.required_fields]]
     height = max(height, len(packed([*parts, cells.note], width, " ")))
-    note = cells.note
+    optional, note = cells.fields[cells.required_fields :], cells.note
     if cells.marks_omissions:
         complete = packed([start, *cells.fields, note], width, " ")
         if len(complete) <= height:
             return complete
         note = f"… {note}".strip()
-    for field in cells.fields[cells.required_fields :]:
+        optional = tuple(field for field in optional if not field.endswith("=…"))  # One ellipsis is enough.
+    for field in optional:
         if len(field) <= width and len(packed([*parts, field, note], width, " ")) <= height:
             parts.append(field)
     return packed([*parts, note], width, " ") or [""]
