@@ -59,6 +59,8 @@ class Cells(msgspec.Struct, frozen=True, omit_defaults=True):
         payload: Raw data or a log line. This is the only part that a table may truncate.
         note: A remark that is always shown, such as the age of a delayed message.
         code: The source location, such as `server.py:92 on_Put`.
+        marks_omissions: Whether a table adds an ellipsis if it omits a field. Some wire formats leave out zero values,
+            so an external program's message would otherwise seem to lack the field.
     """
 
     place: str
@@ -69,6 +71,7 @@ class Cells(msgspec.Struct, frozen=True, omit_defaults=True):
     note: str = ""
     effects: tuple[str, ...] = ()
     code: str = ""
+    marks_omissions: bool = False
 
     @property
     def as_row(self) -> Row:
@@ -145,7 +148,8 @@ def _event_cells(event: Event, context: RowContext) -> Cells:
     if event.kind == "timer":
         return _timer_cells(event, context)
     if event.kind in ("log", "event", "crash"):
-        return Cells(nodes, event.kind, payload=truncate_text(event.text, MAX_PAYLOAD_CHARS))
+        label = "event:" if event.kind == "event" else event.kind  # Without the colon, it reads as the text's subject.
+        return Cells(nodes, label, payload=truncate_text(event.text, MAX_PAYLOAD_CHARS))
     return Cells(nodes, truncate_text(event.text, 2 * MAX_PAYLOAD_CHARS) or event.kind)
 
 
@@ -171,6 +175,7 @@ def _message_cells(message: Message, sender: str, receiver: str, event: Event, c
         required_fields=for_clients if {sender, receiver} & context.clients else 0,
         payload=truncate_text(message.data, MAX_PAYLOAD_CHARS) or size,
         note=event.text,
+        marks_omissions=bool(message.connection and fields),
     )
 
 
