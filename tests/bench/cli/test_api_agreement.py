@@ -43,15 +43,15 @@ def test_check_with_an_explicit_model_notes_other_failures_of_the_run(tmp_path: 
     results = tmp_path / "run" / "results.json"
     data = json.loads(results.read_text())
     data["record"]["liveness"] = {"promised": True, "met": False, "sentence": "nobody was served"}
-    data["record"] |= {"grade": "invalid", "sentence": "no recovery after the faults: nobody was served"}
+    data["record"] |= {"grade": "invalid", "sentence": "no service, even without faults: nobody was served"}
     results.write_text(json.dumps(data))
     result = cli("check", str(tmp_path / "run"))
     assert result.exit_code == 1
     assert "INVALID" in result.stdout
-    assert splitbrain.check(tmp_path / "run").reason == "no recovery after the faults: nobody was served"
+    assert splitbrain.check(tmp_path / "run").reason == "no service, even without faults: nobody was served"
     result = cli("check", str(tmp_path / "run"), "--model", "cas-register")
     assert result.exit_code == 0
-    assert "note: the run was invalid: no recovery after the faults" in result.stdout
+    assert "note: the run was invalid: no service, even without faults" in result.stdout
 
 
 @pytest.mark.parametrize("name", NAMES)
