@@ -167,8 +167,8 @@ def _add_kit(kind: str, project: Path) -> None:
             f"release. Save any edits, run `rm {' '.join(map(shell.quote, conflicts))}`, and repeat this command"
         )
     _create_files(project, missing)
-    kept = [f"{name}: yours differs and was kept; delete it to get the kit's" for name in changed]
-    _print_summary(project, list(missing), installation.commands, left_out=[*installation.notes, *kept])
+    edited_notes = [f"{name}: yours differs and was kept; delete it to get the kit's" for name in changed]
+    _print_summary(project, list(missing), installation.commands, left_out=[*installation.notes, *edited_notes])
 
 
 def _has_content(path: Path, content: bytes) -> bool:

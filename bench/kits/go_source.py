@@ -34,7 +34,7 @@ class Method:
 
 
 def methods_in(source: str) -> list[Method]:
-    """Return the methods without their comments and literals. Those that take a function are left out."""
+    """Return the methods without their comments and literals. Methods with a function parameter are left out."""
     code = _COMMENT_OR_LITERAL.sub(" ", source)
     code = re.sub(r"\b(interface|struct)\s*\{\s*\}", r"\1", code)  # The first brace after a header now opens its body.
     methods = []

@@ -43,20 +43,20 @@ def merge_databases(database: FailureDatabase, missed: FailureDatabase) -> Failu
 def _merge_entries(first: TrackedFailure, second: TrackedFailure, recent: Container[str]) -> TrackedFailure:
     informed = [entry for entry, other in ((first, second), (second, first)) if _covers(entry, other, recent)]
     if informed:
-        kept = min(informed, key=_distance_to_resolution)
+        merged = min(informed, key=_distance_to_resolution)
     else:
         # These may be two bugs with one signature, so keep all open examples, and the counts of the rarer failure.
         frequent, rare = sorted((first, second), key=_distance_to_resolution)
         keys = {example.key for example in rare.examples}
         others = [example for example in frequent.examples if frequent.is_open and example.key not in keys]
-        kept = replace(rare, examples=(*rare.examples, *others))
+        merged = replace(rare, examples=(*rare.examples, *others))
 
     history = dict(first.status_history)
     for name, entry in second.status_history.items():
         history[name] = max(history.get(name, entry), entry, key=_counted_runs)
-    last = [*kept.status_history][-1]  # The last entry determines the group's status.
-    history[last] = replace(history.pop(last), status=kept.status)
-    return replace(kept, status_history=history)
+    last = [*merged.status_history][-1]  # The last entry determines the group's status.
+    history[last] = replace(history.pop(last), status=merged.status)
+    return replace(merged, status_history=history)
 
 
 def _covers(group: TrackedFailure, other: TrackedFailure, recent: Container[str]) -> bool:

@@ -74,7 +74,9 @@ class SecretMask:
 
     def overwrite_logs(self, folder: Path) -> None:
         """Mask the logs in place. The processes that write them must have ended."""
-        for log in folder.glob("*.log") if self._secrets else ():
+        if not self._secrets:
+            return
+        for log in folder.glob("*.log"):
             with suppress(OSError), log.open("rb") as lines, log.open("r+b") as output:
                 while block := b"".join(lines.readlines(1 << 20)):
                     output.write(self._masked_bytes(block))
@@ -158,8 +160,10 @@ def _common_length(first: bytes, second: bytes) -> int:
 
 
 def _leaves(value: object) -> Iterator[bytes]:
-    if isinstance(value, Mapping | list | tuple):
-        for item in value.values() if isinstance(value, Mapping) else value:
+    if isinstance(value, Mapping):
+        yield from _leaves(list(value.values()))
+    elif isinstance(value, list | tuple):
+        for item in value:
             yield from _leaves(item)
     else:
         yield (value if isinstance(value, bytes) else str(value).encode(errors="replace")).strip()

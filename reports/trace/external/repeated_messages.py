@@ -51,8 +51,8 @@ def repeated_messages(observed: ExternalTimeline, stuck: Operation) -> dict[Ref,
     with_client = [conversation for conversation in with_client if len(conversation[0].messages) > 1] or with_client
     distinct = _distinct(with_client)
     similar = [conversation for conversation in with_client if conversation not in distinct]
-    shown = (distinct + similar)[:MAX_CLIENT_PAIRS] + _distinct(between_servers)[:MAX_SERVER_PAIRS]
-    return dict(row for conversation in shown for row in _examples(observed.network, conversation))
+    conversations = (distinct + similar)[:MAX_CLIENT_PAIRS] + _distinct(between_servers)[:MAX_SERVER_PAIRS]
+    return dict(row for conversation in conversations for row in _examples(observed.network, conversation))
 
 
 def _messages_by_pair(observed: ExternalTimeline, stuck: Operation) -> dict[frozenset[str], list[Transfer]]:
