@@ -30,7 +30,7 @@ NOW_CRASHES = '"$U/tested_ledger.py" --world simulated --faults "$U/plan.json"'
 """This server appends behind the zeros that ext4 can leave in its log, and then cannot read the log. It passes only on
 the former disk, which left none."""
 READS_LATEST = re.compile(" latest|replay --")
-IN_ONE_FOLDER = ["0.6", "0.7", "0.7-failures", "0.8", "0.9", "0.10"]
+IN_ONE_FOLDER = ["0.6", "0.7", "0.7-failures", "0.8", "0.9", "0.10", "0.11"]
 """The releases whose command lines build on each other."""
 RELEASES = sorted(path.parent for path in Path(__file__).parent.glob("*/commands.txt"))
 
@@ -65,6 +65,7 @@ def test_released_programs_keep_their_output(release: Path, tmp_path: Path) -> N
     done = subprocess.run(program, cwd=tmp_path, env=environment(release, tmp_path), capture_output=True, text=True)
     expected = (release / "expected.txt").read_text().splitlines()
     assert done.stdout.splitlines() == [CORRECTED.get(line, line) for line in expected], done.stderr
+    assert done.returncode == 0, done.stderr
 
 
 @pytest.mark.sample
