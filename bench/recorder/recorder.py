@@ -22,6 +22,7 @@ from splitbrain.support.encoding import for_stdout
 from splitbrain.support.units import Duration
 
 from ..checking.check import chosen_model, operation_names
+from .attributes import has_attribute, optional_attribute
 from .call_log import CallLog
 from .saving import model_argument
 from .snapshots import Snapshot
@@ -78,7 +79,7 @@ class Recorder:
         self.__specification = Specification(keyed, names, _as_tuple(missing), _as_tuple(failed), contents, evicts)
         # Guessing which `verify` is meant could skip the check. These attributes hide the recorder's own methods.
         for name in ("verify", "record"):
-            if callable(getattr(target, name, None)):
+            if callable(optional_attribute(target, name)):
                 method = self.__getattr__(name) if name in names else partial(_reject_ambiguous, name)
                 super().__setattr__(name, method)
 
@@ -199,9 +200,11 @@ class Recorder:
     def __lock_operation(self, name: str) -> AbstractContextManager[object]:
         """Record one end of a `with` statement if the object is a lock. Other objects are only opened and closed."""
         target = self.__target
-        if not hasattr(target, "__enter__") and not hasattr(target, "__aenter__"):
+        if not has_attribute(target, "__enter__") and not has_attribute(target, "__aenter__"):
             raise UsageError(f"{self!r} wraps no context manager: omit `with`, or use `with recorder.record(name)`")
-        is_lock = hasattr(target, "acquire") and hasattr(target, "release") and not self.__specification.keyed
+        is_lock = (
+            has_attribute(target, "acquire") and has_attribute(target, "release") and not self.__specification.keyed
+        )
         return Recorder.record(self, name) if is_lock else nullcontext()
 
     def __skips(self, name: str) -> bool:

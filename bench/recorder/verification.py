@@ -22,6 +22,7 @@ from ..checking.check import check_until_counterexample, merged_verdict
 from ..checking.check_history import CheckOptions, CheckResult
 from ..checking.unchecked_responses import accepts_anything
 from . import doubts
+from .attributes import has_attribute
 from .call_log import Call
 from .plain_data import strictly_same
 from .presence import UNCHECKED_DELETE, PresenceTranslation, needs_presence_check
@@ -52,7 +53,7 @@ class Verification:
         self._checked_history = self.history
 
         # With a default value, as in a `defaultdict` or `register:0`, a read does not show whether its key exists.
-        has_default = hasattr(target, "__missing__") or ":" in model_option
+        has_default = has_attribute(target, "__missing__") or ":" in model_option
         if self._checked.grade != "invalid" and not has_default and needs_presence_check(translation):
             self._check_presence()
 
@@ -149,7 +150,7 @@ class Verification:
     def _unstated_fact(self) -> str:
         """Return advice if a correct object could have caused the violation, and the user has not ruled that out."""
         specification, names = self._specification, self._translation.names
-        if any(hasattr(self._target, limit) for limit in _CACHE_LIMITS) and self._eviction_explains():
+        if any(has_attribute(self._target, limit) for limit in _CACHE_LIMITS) and self._eviction_explains():
             return "the missing keys may have been evicted: pass evicts=True or evicts=False to Recorder"
         if isinstance(self._target, deque) and self._target.maxlen is not None:
             return "a deque with maxlen discards elements: omit maxlen, or verify with your own model"

@@ -305,6 +305,25 @@ def test_a_method_with_the_name_of_the_recorders_is_never_guessed():
     assert len(Recorder.verify(recorder)) == 2
 
 
+@pytest.mark.parametrize("error", [AssertionError, KeyError])
+def test_an_object_may_raise_any_error_for_an_unknown_attribute(error):
+    class Proxy(dict, nullcontext):
+        def __enter__(self):
+            return self
+
+        def __getattr__(self, name):
+            raise error(name)
+
+    target = Proxy()
+    with Recorder(target, keyed=True) as recorder:
+        recorder["a"] = 1
+        recorder.get("a")
+        assert outcome(recorder) == "VALID"
+        target.clear()
+        recorder.get("a")
+        assert outcome(recorder).startswith("INVALID")
+
+
 def test_a_custom_model_gets_arguments_in_the_order_of_the_signature():
     def move(source, target, amount=1, timeout=None, **options):
         return amount
