@@ -312,11 +312,11 @@ class Effect(msgspec.Struct, kw_only=True, gc=False):
     @property
     def done(self) -> str:
         """A description of the effect, such as `3 nodes killed`."""
+        type_of = resolve("splitbrain.nemesis.family:type_of")  # The fault types import this module.
         if not self.count:
-            return "no effect"
+            return str(type_of(self.family).zero_count_label)
         if self.seen:
             return self.seen
-        type_of = resolve("splitbrain.nemesis.family:type_of")  # The fault types import this module.
         label = type_of(self.family).count_labels[self.count != 1]  # (singular, plural)
         return f"{self.count:,} {label.replace('message', 'packet') if self.packets else label}"
 

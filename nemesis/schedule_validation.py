@@ -110,7 +110,9 @@ def _field_errors(fault: Fault) -> Iterator[str]:
     has_rate = "rate" in required or (fault.rate and fault_type.accepts("rate"))
     if has_rate and not 0 < fault.rate <= 1:
         yield "`rate` must be above 0 and at most 1"
-    if fault.delay < 0 or ("delay" in required and not fault.delay):
+    if "delay" in required and not fault.delay:
+        yield f'{fault.family} needs the field `delay`: set it to a positive duration, such as "50ms"'
+    if fault.delay < 0:
         yield '`delay` must be a positive duration, such as "50ms"'
     if not 0 <= fault.jitter <= fault.delay:
         yield "`jitter` must be between 0 and `delay`"

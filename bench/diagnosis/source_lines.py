@@ -133,5 +133,5 @@ def _missing_source(tables: LineTables) -> str:
     problems = (table.problem for path, table in tables.by_path.items() if ".so" not in Path(path).suffixes)
     if any(table.lines for table in tables.by_path.values()):
         return next(filter(None, problems), "the servers ran none of this project's code around the key events")
-    unsupported = "executed lines are recorded only for Go, C, C++, Rust or Python code of this project"
+    unsupported = "executed lines are recorded only for this project's Go, C, C++ or Rust code, and its .py files"
     return next(filter(None, problems), unsupported)

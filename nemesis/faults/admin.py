@@ -21,7 +21,8 @@ ADMIN: Final = "admin"
 class AdminOperation(FaultType):
     name = "admin"
     summary = "the system's own administrative operations, such as a compaction or a leadership transfer"
-    count_labels = ("operation completed", "operations completed")
+    count_labels = ("call confirmed", "calls confirmed")
+    zero_count_label = "no call confirmed"  # A call with an unknown outcome may have had an effect.
     primitive = Primitive.ADMIN
     groups = (SWARM,)
     optional_fields = ("type",)

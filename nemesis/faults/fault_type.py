@@ -66,6 +66,7 @@ class FaultType(ABC):
     summary: str
     count_labels: tuple[str, str]
     """The singular and plural label of `Effect.count`."""
+    zero_count_label = "no effect"
     primitive: Primitive
     """Modes without this primitive refuse the type."""
     groups: Sequence[str] = ()

@@ -94,11 +94,11 @@ def test_an_empty_schedule_is_valid(tmp_path: Path) -> None:
         ),
         (
             [{"family": "messages.delay", "at": 1_000_000, "lasts": 1_000_000, "rate": 1}],
-            "fault 0: `delay` must be a positive duration",
+            "fault 0: messages.delay needs the field `delay`",
         ),
         (
             [{"family": "clock.jump", "at": 1_000_000, "lasts": 1_000_000}],
-            "fault 0: `delay` must be a positive duration",
+            "fault 0: clock.jump needs the field `delay`",
         ),
         (
             [{"family": "clock.drift", "at": 1_000_000, "lasts": 1_000_000, "rate": 1}],
@@ -115,7 +115,7 @@ def test_an_empty_schedule_is_valid(tmp_path: Path) -> None:
         ([{**CUT, "bandwidth": 5}], "fault 0: a partition has no `bandwidth`"),
         (
             [{"family": "packets.reorder", "at": 1_000_000, "lasts": 1_000_000, "rate": 1}],
-            "fault 0: `delay` must be a positive",
+            "fault 0: packets.reorder needs the field `delay`",
         ),
         (
             [{"family": "packets.corrupt", "at": 1_000_000, "lasts": 1_000_000}],

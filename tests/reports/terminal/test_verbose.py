@@ -62,3 +62,4 @@ def test_fault_effect_descriptions() -> None:
     assert Effect(unit=0, family="messages.delay", count=1200).done == "1,200 messages delayed"
     assert Effect(unit=0, family="partition", count=2, packets=True).done == "2 packets dropped"
     assert Effect(unit=0, family="pause").done == "no effect"
+    assert Effect(unit=0, family="admin").done == "no call confirmed"
