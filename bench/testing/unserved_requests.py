@@ -27,14 +27,17 @@ def unserved_requests(results: Sequence[RunResult]) -> list[int]:
 
 
 def further_chances(results: Sequence[RunResult], run: Run) -> Iterator[RunResult]:
-    """Yield up to two more variants, while requests remain unserved."""
+    """Yield up to three more variants, while requests remain unserved."""
     test = results[0].test
     if not unserved_requests(results):
         return
     longer = run(replace(test, time=test.time + test.timeout))
     yield longer
     if unserved := unserved_requests([*results, longer]):
-        yield run(_after_faults(test, unserved))
+        postponed = run(_after_faults(test, unserved))
+        yield postponed
+        if unserved := unserved_requests([*results, longer, postponed]):
+            yield run(_with_retries(postponed.test, unserved))
 
 
 def _served_requests(result: RunResult) -> Iterator[int]:
@@ -55,3 +58,13 @@ def _after_faults(test: Test, unserved: Sequence[int]) -> Test:
         for index, request in enumerate(test.requests)
     )
     return replace(test, requests=tuple(requests))
+
+
+def _with_retries(test: Test, unserved: Sequence[int]) -> Test:
+    """Send these requests twice. Each then counts as served if its last attempt is.
+
+    Without a `liveness` bound, the runner does not retry a request that timed out. But a correct system may lose one
+    just after the faults, for example at a leader that is about to be deposed.
+    """
+    retries = (test.requests[index] for index in unserved)
+    return replace(test, requests=(*test.requests, *retries))

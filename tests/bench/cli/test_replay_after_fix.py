@@ -3,6 +3,7 @@
 import json
 import re
 import shlex
+from dataclasses import replace
 from itertools import pairwise
 from pathlib import Path
 
@@ -12,7 +13,9 @@ from seed_search import failing
 from splitbrain import Fault, Request, Test, run, verify
 from splitbrain.bench.runner.search_command import search_command
 from splitbrain.bench.testing.assessment import assess
+from splitbrain.systems.key_value import KeyValueClient
 from splitbrain.systems.primary_backup.bugs import AnswersFirst
+from splitbrain.systems.raft.system import system as raft
 
 pytestmark = pytest.mark.usefixtures("in_tmp_path")
 
@@ -146,6 +149,22 @@ def test_a_request_that_a_slower_fix_leaves_unsent_is_tested():
     assessment = assess(result, lambda failure: True)
     assert assessment.status == "passed"
     assert [operation.output for operation in assessment.variants[-1].history] == [None, 1]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("lost_reads", "status"), [(1, "passed"), (100, "inconclusive")])
+def test_a_system_without_a_liveness_bound_may_lose_a_request_after_the_faults(lost_reads, status, monkeypatch):
+    send = KeyValueClient.on_invoke
+
+    def send_unless_lost(client, ctx, op):
+        if op.f != "read" or op.operation > lost_reads:
+            send(client, ctx, op)
+
+    monkeypatch.setattr(KeyValueClient, "on_invoke", send_unless_lost)
+    unbounded = replace(raft, fault_model=replace(raft.fault_model, liveness=None))
+    requests = [Request("write", "x", 1, thread=0, at=0), Request("read", "x", thread=0, at="1s")]
+    result = run(unbounded, seed=1, faults="none", time="2s", requests=requests)
+    assert assess(result, lambda failure: True).status == status
 
 
 def test_a_request_for_any_client_counts_as_served():
