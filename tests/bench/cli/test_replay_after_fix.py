@@ -19,6 +19,7 @@ from splitbrain.systems.raft.system import system as raft
 
 pytestmark = pytest.mark.usefixtures("in_tmp_path")
 
+WITHOUT_LIVENESS = replace(raft, fault_model=replace(raft.fault_model, liveness=None))
 BUGS = {
     "primary_backup": (
         "no-backup-ack", "reads-alone", "backup-reads", "no-dedup", "early-repetition", "restart-unnoticed",
@@ -161,9 +162,8 @@ def test_a_system_without_a_liveness_bound_may_lose_a_request_after_the_faults(l
             send(client, ctx, op)
 
     monkeypatch.setattr(KeyValueClient, "on_invoke", send_unless_lost)
-    unbounded = replace(raft, fault_model=replace(raft.fault_model, liveness=None))
     requests = [Request("write", "x", 1, thread=0, at=0), Request("read", "x", thread=0, at="1s")]
-    result = run(unbounded, seed=1, faults="none", time="2s", requests=requests)
+    result = run(WITHOUT_LIVENESS, seed=1, faults="none", time="2s", requests=requests)
     assert assess(result, lambda failure: True).status == status
 
 
