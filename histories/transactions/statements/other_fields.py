@@ -46,8 +46,9 @@ def account_for_others(log: Log, builder: MappingBuilder, statements: Sequence[S
     """
     unmapped = builder.free(log.names)
     if unmapped and not builder.fields_for("client", "txn"):
-        option = spelled("fields", "client=FIELD")
-        advice = f"pass {option} or txn=FIELD, or none={'+'.join(unmapped)} if there is one session"
+        by_client, by_transaction = spelled("fields", "client=FIELD"), spelled("fields", "txn=FIELD")
+        ignore_all = spelled("fields", f"none={'+'.join(unmapped)}")
+        advice = f"pass {by_client} or {by_transaction}, or {ignore_all} if there is one session"
         raise HistoryError(f"no field identifies the session of a statement: {advice}", log.path)
     if statements[0].call is None:  # No time fields were recognized.
         _ask_about_times(log, builder, unmapped)

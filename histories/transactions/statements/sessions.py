@@ -120,8 +120,8 @@ class _Sessions:
         if statement.kind == BEGIN:
             # A `begin` first closes whatever its session has left open.
             if owner == (None, None) and owner in self.running:
-                option = spelled("fields", "client=FIELD")
-                advice = f"name the field of the session or transaction with {option} or txn=FIELD"
+                by_client, by_transaction = spelled("fields", "client=FIELD"), spelled("fields", "txn=FIELD")
+                advice = f"name the field of the session or transaction with {by_client} or {by_transaction}"
                 raise HistoryError(f"a transaction begins inside another one: {advice}", self.path, statement.line)
             if owner in self.running and not _is_open(self.running[owner]):
                 yield from self._split(self.running.pop(owner))

@@ -105,4 +105,4 @@ def test_an_unknown_word_never_turns_a_verdict_into_its_opposite(share: float, t
             try:
                 assert grade_of(tmp_path / "log", text) in (right, "unknown"), text
             except HistoryError as error:
-                assert error.line or "--fields" in error.reason  # noqa: PT017
+                assert error.line or "fields=" in error.reason  # noqa: PT017
