@@ -202,9 +202,8 @@ class Recorder:
         target = self.__target
         if not has_attribute(target, "__enter__") and not has_attribute(target, "__aenter__"):
             raise UsageError(f"{self!r} wraps no context manager: omit `with`, or use `with recorder.record(name)`")
-        is_lock = (
-            has_attribute(target, "acquire") and has_attribute(target, "release") and not self.__specification.keyed
-        )
+        has_lock_methods = has_attribute(target, "acquire") and has_attribute(target, "release")
+        is_lock = has_lock_methods and not self.__specification.keyed
         return Recorder.record(self, name) if is_lock else nullcontext()
 
     def __skips(self, name: str) -> bool:

@@ -52,7 +52,7 @@ SMALL_HISTORY: Final = 2_000
 MAX_LISTED_FAULTS: Final = 2
 """Up to this many faults of one type are listed individually. More are summarized."""
 
-ALLOWED_REMARK: Final = "wrote an allowed value"
+ALLOWED_REMARK: Final = "its value is allowed"
 """The remark on a write that is listed only because the culprit could have returned its value."""
 
 _NUMBERED: Final = re.compile(r'"(?:[^"\\]|\\.)*"|\boperations? ([0-9]{1,18}(?:, [0-9]{1,18})*)')
