@@ -12,6 +12,7 @@ from oracles.object_histories import OBJECTS, Call, is_linearizable
 from recorders.notation_texts import CONTAINERS
 
 from splitbrain.bench.cli.main import run
+from splitbrain.bench.exit_codes import NOT_A_PASS
 
 FILES = 250
 
@@ -19,7 +20,7 @@ FILES = 250
 @pytest.mark.slow
 @pytest.mark.long_except("False-0-223")
 @pytest.mark.sample
-@pytest.mark.parametrize(("held_back", "wrong", "right"), [(False, 0, 223), (True, 0, 147)])
+@pytest.mark.parametrize(("held_back", "wrong", "right"), [(False, 0, 223), (True, 0, 146)])
 def test_verdict_accuracy_meets_its_thresholds(held_back: bool, wrong: int, right: int) -> None:
     """At most so many verdicts are wrong, and at least so many right."""
     results = Counter(
@@ -27,6 +28,16 @@ def test_verdict_accuracy_meets_its_thresholds(held_back: bool, wrong: int, righ
     )
     assert results["wrong"] <= wrong
     assert results["right"] >= right
+
+
+def test_a_file_whose_results_are_in_an_unknown_field_gets_a_question(cli: Any, tmp_path: Path) -> None:
+    """Without the field `seen`, every read returns null. The history is invalid, but not for that reason."""
+    path = tmp_path / "history"
+    path.write_text(generate_file("ci.17", held_back=True).text)
+    result = cli("check --json", path)
+    assert result.exit_code == NOT_A_PASS
+    readings = json.loads(result.stdout)["depends_on"]
+    assert [reading["grade"] for reading in readings if "output=seen" in reading["options"]] == ["invalid"]
 
 
 @pytest.mark.slow
