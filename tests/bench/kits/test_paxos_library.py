@@ -106,7 +106,7 @@ class TestRuns:
         explanation = splitbrain(tmp_path, "explain", 1)
         index, *servers = re.search(CONFLICT, explanation).groups()
         for server in servers:
-            assert re.search(rf"{server} +event\s+committed index {index}:", explanation)
+            assert re.search(rf"{server} +event:\s+committed index {index}:", explanation)
             assert re.search(rf"n\d → {server} +Paxos.Receive", explanation)
         assert re.search(CONFLICT, splitbrain(tmp_path, "replay runs/latest/smallest", 1))
 
