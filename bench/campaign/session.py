@@ -268,26 +268,32 @@ class CampaignSession:
         self._count_secondary_failures(row.others or ())
 
     def _handle_secondary_failures(self, example_number: int, reruns: Iterable[RerunRow]) -> None:
-        """Handle different failures in an example's reruns. They are usually the same bug, and are only printed.
+        """Count or print the different failures in an example's reruns.
 
-        If the example is known or only inconclusive, count them, because the campaign would otherwise pass. A shrink
-        attempt that had only some of the requests ("partial-workload") counts as an unconfirmed failure.
+        A shrink attempt that had only some of the requests ("partial-workload") counts as an unconfirmed failure.
         """
-        buckets = self._tally.buckets.values()
-        own_buckets = [bucket for bucket in buckets if example_number in (run.number for run in bucket.examples)]
-        is_tolerated = any(bucket.known or bucket.is_inconclusive for bucket in own_buckets)
         for row in reruns:
             announcement = row.system, row.origin, True  # True: the failure is certain.
-            if not blocks_pass(row) or self._is_counted(row):
-                continue
             is_partial = "partial-workload" in row.doubts
-            if is_tolerated:
+            if self._needs_own_group(row, example_number):
                 self._count_secondary_failures([_as_unconfirmed(row) if is_partial else row])
-            elif row.found_by and announcement not in self._announced:
+            elif row.found_by and self._is_new_failure(row) and announcement not in self._announced:
                 self._announced.add(announcement)
                 name = self._tally.name_of(row.system)
                 doubt = f" ({PARTIAL_WORKLOAD_WARNING})" if is_partial else ""
                 self._screen.show([Line(f"Not counted: a rerun of {name} also found: {anomaly_name(row.name)}{doubt}")])
+
+    def _needs_own_group(self, rerun: RerunRow, example_number: int) -> bool:
+        """Return whether to count a rerun, although a new failure in it is usually the example's bug again.
+
+        It counts if the example is known or has no definite failure, because the campaign would otherwise not fail.
+        """
+        buckets = self._tally.buckets.values()
+        own_buckets = [bucket for bucket in buckets if example_number in (run.number for run in bucket.examples)]
+        return self._is_new_failure(rerun) and any(bucket.known or not bucket.failed for bucket in own_buckets)
+
+    def _is_new_failure(self, row: ResultRow) -> bool:
+        return blocks_pass(row) and not self._is_counted(row)
 
     def _count_secondary_failures(self, rows: Iterable[RerunRow]) -> None:
         for row in rows:
@@ -348,9 +354,10 @@ class CampaignSession:
         self._shrink_notes = dict.fromkeys(to_shrink, "the campaign was interrupted")
 
         def on_result(row: ResultRow) -> None:
-            move_example(row, directories[row.number])
             # Saving reruns the example, so this run may itself have failed in a different way.
-            rerun = RerunRow(**asdict(replace(row, directory="")), of="", purpose="second", test=tests[row.number])
+            rerun = RerunRow(**asdict(row), of="", purpose="second", test=tests[row.number])
+            if not self._needs_own_group(rerun, row.number):
+                move_example(row, directories[row.number])
             self._handle_secondary_failures(row.number, [rerun, *(row.others or ())])
             if row.number in to_shrink:
                 to_shrink.remove(row.number)

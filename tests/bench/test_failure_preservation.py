@@ -5,6 +5,7 @@ The judge knows only the made-up runs, the exit code, the output and the stored 
 
 import errno
 import json
+import re
 from itertools import count
 from pathlib import Path
 from random import Random
@@ -194,6 +195,21 @@ def test_a_known_failure_hides_no_failure_of_its_reruns(monkeypatch, capsys):
     assert command(["campaign", "night.toml", "--shrink"]) == 1
     assert all(each.test.requests for each in made.runs if each.outcome == "crash"), "only trials of shrinking crash"
     assert "crash" in capsys.readouterr().out
+
+
+@pytest.mark.slow
+def test_an_unconfirmed_failure_hides_no_failure_of_its_rerun(monkeypatch, capsys):
+    def server(had):
+        if len(made.runs) < 3:  # The campaign's only test, and its two control runs.
+            return "lost write" if "idle" in had else "valid"
+        return "crash" if SITES[1] in had else "valid"
+
+    made = MadeUpRuns(monkeypatch, server)
+    assert command(["campaign", *TEST, "--seeds", "1"]) == 1
+    printed = capsys.readouterr().out
+    assert "fails only with skipped time" in printed
+    saved_run = re.search(rf"before {SITES[1]}\n  splitbrain show (\S+)", printed)[1]
+    assert json.loads(Path(saved_run, "results.json").read_text())["record"]["grade"] == "crashed"
 
 
 @pytest.mark.parametrize("flawed", [*SITES, None])

@@ -6,6 +6,7 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 import pytest
+from msgspec import UNSET
 from msgspec.structs import asdict, replace
 
 from splitbrain import Test
@@ -25,8 +26,10 @@ from splitbrain.bench.cli import main
 from splitbrain.bench.storage.run_directory import Results
 from splitbrain.nemesis.fault import Effect
 from splitbrain.reports.metrics.crash_points import RunCoverage
+from splitbrain.reports.metrics.search_cost import SearchCost
 from splitbrain.reports.model.record import Finding, Liveness, RunRecord, Size
 from splitbrain.reports.model.run_counts import RunCounts
+from splitbrain.reports.model.setup_codes import CHOSEN_SIZE
 from splitbrain.reports.model.trace_summary import Event, TraceSummary
 from splitbrain.reports.model.violation import Violation
 
@@ -151,6 +154,17 @@ def test_a_group_has_its_failure_rate_and_real_time_runs_are_not_shrunk(tmp_path
     assert dict(cause.details)["Example"] == "Not shrunk, because a real-time run is not deterministic"
     assert dict(cause.details)["Faults in all its runs"] == "pause"
     assert ExampleSaver(tmp_path, plan, tally, 3, 60, 1).pending_jobs() == ([], [])
+
+
+@pytest.mark.parametrize("effort", [UNSET, SearchCost(kind="drawn", sizes=(("servers", 5),))], ids=["lost", "recorded"])
+def test_an_unconfirmed_size_is_rerun_only_with_its_control_runs(tmp_path: Path, effort: SearchCost) -> None:
+    """Without the sizes that the search chose, the rerun would take the failure for a definite one."""
+    plan = CampaignPlan(tests=(Job(test=Test("raft")),), seeds=1)
+    row = row_without_result(plan.job(0), "unknown", "the run fails only with 5 servers")
+    tally = Tally()
+    tally.add(replace(row, reason_code=CHOSEN_SIZE, doubts=("risky-move",), effort=effort))
+    required, optional = ExampleSaver(tmp_path, plan, tally, 1, 0, 1).pending_jobs()
+    assert [(job.localizes, job.effort) for job in required + optional] == ([(True, effort)] if effort else [])
 
 
 def test_time_is_left_for_shrinking_and_is_shared(tmp_path: Path) -> None:
