@@ -15,7 +15,8 @@ class OtherPython(PySyncObj):
     programs = ("python3",)
 
     def commands(self, site: Site) -> Sequence[Sequence[str]]:
-        [[_python, _flag, _module, *arguments]] = super().commands(site)
+        [command] = super().commands(site)
+        _module, *arguments = command[command.index("-m") + 1 :]
         return [[site.binary("python3"), str(PROGRAM), *arguments]]
 
     def environment(self, site: Site) -> Mapping[str, str]:

@@ -1,11 +1,14 @@
 """The known bugs name tests that exist, and each symptom tells its bug from other failures."""
 
+from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 
+import old_pysyncobj
 import pytest
 import symptoms
 from bug_catalogue import benchmark, home_of
+from store_clients import site_of
 
 from splitbrain import Budget, History, Operation, Test
 from splitbrain.bench.definition import catalogue
@@ -17,10 +20,17 @@ from splitbrain.nemesis.fault import Effect
 from splitbrain.nemesis.schedule_file import load_schedule
 from splitbrain.support.units import SECOND
 from splitbrain.systems.database import programs_of
+from splitbrain.systems.external.pysyncobj.connection import CLIENT_PORT
 
 KNOWN = benchmark()
 BUG = next(bug for bug in KNOWN.bugs if bug.server == "etcd 3.5.1")
 SERVER = KNOWN.servers[BUG.server]
+
+
+def test_the_old_pysyncobj_gets_only_the_arguments_of_its_program():
+    site = replace(site_of(), binaries={"python3": "/old/python3"})
+    [command] = old_pysyncobj.OtherPython().commands(site)
+    assert command[:4] == ["/old/python3", str(old_pysyncobj.PROGRAM), site.address, str(CLIENT_PORT)]
 
 
 @pytest.mark.slow
