@@ -15,11 +15,9 @@ from splitbrain.nemesis.affected_message import AffectedMessage
 from splitbrain.nemesis.fault import Effect, Fault
 from splitbrain.support.interrupts import INTERRUPTS
 
-from .checking.expiry import ExpiryDeclarations
 from .checking.failed_programs import with_failed_programs
 from .checking.finished_run import FinishedRun, RunnerSummary
 from .checking.live_check import LiveChecker
-from .checking.undeclared_limits import with_definite_crashes
 from .definition.catalogue import TESTS, has_bundled_client
 from .diagnosis.servers import with_contacts
 from .run_writer import RunWriter
@@ -140,7 +138,6 @@ def execute_test(
                 servers = with_contacts(servers, history, recorded.trace.transfers)
             recorded = msgspec.structs.replace(recorded, servers=servers)
         finished = FinishedRun(history, summary, reported_faults, recorded, ending.interrupted, ending.is_overloaded)
-        finished = with_definite_crashes(finished, ExpiryDeclarations(test, system, prepared.deployment.groups))
         if test.workload == TESTS:  # The operations are an application's own test programs.
             finished = with_failed_programs(finished)
         timing = _timing_of(finished, events.events, chosen_faults)

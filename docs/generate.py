@@ -18,6 +18,7 @@ from unittest.mock import patch
 import click
 
 import splitbrain
+from splitbrain.bench.campaign.grouping.inconclusive import RUNS_PER_INCONCLUSIVE
 from splitbrain.bench.cli.commands import COMMANDS, cli
 from splitbrain.bench.cli.new import TEMPLATES
 from splitbrain.bench.definition import catalogue
@@ -30,6 +31,7 @@ from splitbrain.nemesis.family import FAMILIES
 from splitbrain.nemesis.partitions import SHAPES
 from splitbrain.nemesis.selection import PATTERNS
 from splitbrain.reports.counterexample.glossary import MEANINGS, TRANSACTION_MEANINGS
+from splitbrain.reports.model.pass_rule import TOLERATED
 from splitbrain.systems.external.declare import MINORITY
 
 DOCS = Path(__file__).resolve().parent
@@ -179,6 +181,20 @@ def transaction_anomalies() -> str:
     return _anomaly_table(TRANSACTION_MEANINGS)
 
 
+def tolerated_reasons() -> str:
+    limits = {
+        "series": "up to half of the runs",
+        "campaign": f"up to {1 / RUNS_PER_INCONCLUSIVE:.0%}",
+        "shrunk test": "yes",
+    }
+    rows = (
+        (", ".join(f"`{code}`" for code in codes), *(limits[scope] if scope in scopes else "no" for scope in limits))
+        for scopes, codes in TOLERATED.items()
+    )
+    head = ("`reason_code`", "`run --seeds`, `--until-failure`", "campaign", "test with explicit `requests`")
+    return _table(head, (*rows, ("any other code, or none", "no", "no", "no")))
+
+
 def _anomaly_table(meanings: Mapping[str, str]) -> str:
     rows = [
         (anomaly_name(name), meaning, f"`{name}`" if name in ANOMALIES else "") for name, meaning in meanings.items()
@@ -192,6 +208,7 @@ PARTS: dict[str, Callable[[], str]] = {
         *(commands, api),
         *(faults, faults_by_world, shapes),
         *(levels, anomalies, transaction_anomalies),
+        tolerated_reasons,
     )
 }
 

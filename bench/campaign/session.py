@@ -26,11 +26,11 @@ from splitbrain.checkers.anomaly_names import anomaly_name
 from splitbrain.errors import RunDirectoryError
 from splitbrain.reports.formatting.text import pluralize, printable
 from splitbrain.reports.model.origin import Origin
-from splitbrain.reports.model.pass_rule import blocks_pass
-from splitbrain.reports.model.setup_codes import PARTIAL_WORKLOAD
+from splitbrain.reports.model.reason_codes import PARTIAL_WORKLOAD
 from splitbrain.reports.terminal.line import Line
 from splitbrain.support.interrupts import INTERRUPTS
 
+from ..checking.decision import Explanation, Observed, decide
 from ..runtimes.registry import runtime_kind_for
 from ..secondary_failures import PARTIAL_WORKLOAD_WARNING
 from ..storage.file_names import HELD, RERUNS
@@ -276,7 +276,7 @@ class CampaignSession:
             announcement = row.system, row.origin, True  # True: the failure is certain.
             is_partial = "partial-workload" in row.doubts
             if self._needs_own_group(row, example_number):
-                self._count_secondary_failures([_as_unconfirmed(row) if is_partial else row])
+                self._count_secondary_failures([_with_partial_workload(row) if is_partial else row])
             elif row.found_by and self._is_new_failure(row) and announcement not in self._announced:
                 self._announced.add(announcement)
                 name = self._tally.name_of(row.system)
@@ -293,7 +293,7 @@ class CampaignSession:
         return self._is_new_failure(rerun) and any(bucket.known or not bucket.failed for bucket in own_buckets)
 
     def _is_new_failure(self, row: ResultRow) -> bool:
-        return blocks_pass(row) and not self._is_counted(row)
+        return not (row.is_discardable or self._is_counted(row))
 
     def _count_secondary_failures(self, rows: Iterable[RerunRow]) -> None:
         for row in rows:
@@ -328,7 +328,7 @@ class CampaignSession:
                 move_example(row, Path(str(job.directory)))
                 return
             self._screen.warn(f"seed {row.seed} of {row.system} passed, but its rerun did not: {row.sentence}")
-            if blocks_pass(row):
+            if not row.is_discardable:
                 self._count_secondary_failures([RerunRow(**asdict(row), of="", purpose="second", test=job.test)])
             elif row.directory:
                 rmtree(row.directory, ignore_errors=True)
@@ -435,15 +435,16 @@ class CampaignSession:
         return self._earlier_seconds + time.monotonic() - self._started_at
 
 
-def _as_unconfirmed(attempt: RerunRow) -> RerunRow:
-    """Turn the failure of a shrink attempt with a partial workload into an inconclusive run."""
+def _with_partial_workload(attempt: RerunRow) -> RerunRow:
+    """Decide on the failure of a shrink attempt, which its missing requests may explain."""
     advice = "if so, list this failure under `known`, or pass --no-shrink"
-    sentence = f"{attempt.sentence}; {PARTIAL_WORKLOAD_WARNING}: {advice}"
+    limit = Explanation(PARTIAL_WORKLOAD, f"{attempt.sentence}; {PARTIAL_WORKLOAD_WARNING}: {advice}")
+    decision = decide([Observed(attempt.sentence, attempt.name, explanations=(limit,))])
     return replace(
         attempt,
-        grade="unknown",
-        sentence=sentence,
-        reason_code=PARTIAL_WORKLOAD,
-        unconfirmed_failure=attempt.name,
+        grade=decision.grade,
+        sentence=decision.sentence,
+        reason_code=decision.code,
+        unconfirmed_failure=decision.unconfirmed_failure,
         found_by=(),
     )

@@ -13,11 +13,10 @@ from typing import Final
 
 from splitbrain.nemesis.family import BLOCKING_LINKS, DISK_FAULTS, FILE_ERRORS, KILLS, PACKETS
 from splitbrain.reports.model.caveat import Caveat
-from splitbrain.reports.model.setup_codes import DATA_OUTSIDE_DISK, SHARED_FILES, UNTRACKED_WRITES
+from splitbrain.reports.model.reason_codes import DATA_OUTSIDE_DISK, SHARED_FILES, UNTRACKED_WRITES, InconclusiveReason
 from splitbrain.systems.groups import defines, is_declared_store
 
 from ..runtimes.file_usage import FileUsage, FileUse
-from .inconclusive import InconclusiveReason
 from .run_metrics import RunMetrics
 
 NETWORK_FAULTS: Final = (*BLOCKING_LINKS, *PACKETS)
@@ -38,7 +37,7 @@ def bypass_reason(run: RunMetrics) -> InconclusiveReason | None:
         limit = _flush_limit(server)
     else:
         return None
-    return InconclusiveReason("inert", limit.code, limit.text)
+    return InconclusiveReason(limit.text, limit.code, "inert")
 
 
 def bypass_caveats(run: RunMetrics) -> Iterator[Caveat]:

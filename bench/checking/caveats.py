@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from splitbrain.checkers.verdict import Verdict, caveats_in
 from splitbrain.reports.formatting.text import duration, pluralize
 from splitbrain.reports.model.caveat import Caveat
-from splitbrain.reports.model.setup_codes import UNREAD_SERVERS
+from splitbrain.reports.model.reason_codes import UNREAD_SERVERS
 from splitbrain.systems.groups import is_declared_store, reports_roles
 
 from ..definition.catalogue import bundled

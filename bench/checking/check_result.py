@@ -20,7 +20,7 @@ from splitbrain.reports.formatting.labels import verdict_name
 from .checker_choice import (
     CheckerChoice,
 )
-from .grades import UNFINISHED, RuntimeFindings, findings_in, grade_of, is_cut_short
+from .grades import UNFINISHED, grade_of, is_cut_short
 from .stages import Verdicts
 from .unchecked_responses import NOTHING_CHECKED, accepts_anything, caveats_of, has_only_writes
 
@@ -55,7 +55,7 @@ class CheckResult(Struct, frozen=True, dict=True):
         """The overall verdict and its reason, shared by the terminal, JSON, the report and the Python API."""
         if self.alternatives:
             return "unknown", self.verdicts[0].reason
-        grade, sentence = grade_of(self.history, self.verdicts, self._runtime_findings)
+        grade, sentence = self._decision
         if grade == "vacuous" and self.record is None:
             sentence = "; ".join((sentence, *(verdict.reason for verdict in self.verdicts)))
         elif self.has_only_writes:
@@ -76,16 +76,21 @@ class CheckResult(Struct, frozen=True, dict=True):
     def has_only_writes(self) -> bool:
         """Whether a file passes only because none of its responses could have shown a violation."""
         is_write_only = self.record is None and has_only_writes(self.history, self.choice, self.field_mapping)
-        return is_write_only and grade_of(self.history, self.verdicts, self._runtime_findings)[0] == "valid"
+        return is_write_only and self._decision[0] == "valid"
 
-    @property
-    def _runtime_findings(self) -> RuntimeFindings | None:
-        """The findings of the run. They do not count if the user has named a model or a level."""
+    @cached_property
+    def _decision(self) -> "tuple[Grade, str]":
+        """The observations of the run do not count if the user has named a model or a level."""
         if self._has_explicit_checkers:
-            return None
-        if self.record is None:
-            return UNFINISHED if self.is_unfinished else None
-        return findings_in(self.record, has_other_checkers=self.choice.is_inferred)
+            return grade_of(self.history, self.verdicts)
+        interrupted = UNFINISHED if self.is_unfinished and self.record is None else ""
+        return grade_of(
+            self.history,
+            self.verdicts,
+            self.record,
+            has_other_checkers=self.choice.is_inferred,
+            interrupted=interrupted,
+        )
 
     @property
     def _has_explicit_checkers(self) -> bool:

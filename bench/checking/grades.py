@@ -1,135 +1,114 @@
-"""Computes the verdict (*grade*) of a history or run, and the weaker guarantees of a nonlinearizable history.
+"""Lists what a history's checkers observed, decides on a checked file, and finds its weaker guarantees.
 
-Each checker's `Verdict` is valid, invalid or unknown. The grade may also be "crashed", "interrupted", "vacuous" (too
-few operations succeeded) or "inert" (the faults tested nothing). A *finding* is a violated invariant, assertion or
-check.
+Each checker's `Verdict` is valid, invalid or unknown. The overall verdict (*grade*) may also be "crashed",
+"interrupted", "vacuous" (too few operations succeeded) or "inert" (the faults tested nothing). A *finding* is a
+violated invariant, assertion or check.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Final
-
-from msgspec import Struct
 
 from splitbrain.checkers.checker import Budget, Checker, model_in
 from splitbrain.checkers.models.model import Model
 from splitbrain.checkers.stats import inconclusive_reason
 from splitbrain.checkers.verdict import Validity, Verdict
+from splitbrain.compat.former_codes import reason_code_of
 from splitbrain.histories.history import History
+from splitbrain.reports.model.reason_codes import CHECKER_ERROR, InconclusiveReason
+
+from .decision import Observed, decide
 
 if TYPE_CHECKING:
     from splitbrain.checkers.consistency.grading import Graded
+    from splitbrain.reports.model.failure import FailureSource
     from splitbrain.reports.model.record import Crash, Finding, Grade, Liveness, RunRecord
 
 CHECK_INTERRUPTED: Final = "the check was interrupted; the history is complete"
+UNFINISHED: Final = "no violation in the recorded history, but the run saved no results"
+"""The verdict of a run that was killed, is still running, or had no disk space for its results."""
 
 
-class RuntimeFindings(Struct, frozen=True):
-    """The observations of a run that its history does not show.
+class CheckerError(Verdict):
+    """The unknown verdict of a checker that raised or broke its contract. `details` may have a `traceback`."""
 
-    Attributes:
-        inconclusive_reason: The grade and reason that apply even if every response was correct, such as `inert` if no
-            fault had an effect.
-        runtime_reason: A similar result from the runtime, whose fault injection may have failed. It takes precedence
-            over a vacuous history.
-        interrupted: The reason why the run ended before it could be checked.
+
+def grade_of(
+    history: History,
+    verdicts: Sequence[Verdict],
+    record: "RunRecord | None" = None,
+    *,
+    has_other_checkers: bool = False,
+    interrupted: str = "",
+) -> "tuple[Grade, str]":
+    """Return the overall verdict of a checked file, and its reason.
+
+    `record` is that of the file's run. If the run's own checkers are not loaded, their stored verdict counts too.
     """
-
-    findings: "Sequence[Finding]" = ()
-    liveness: "Liveness | None" = None
-    crashes: "Sequence[Crash]" = ()
-    inconclusive_reason: "tuple[Grade, str] | None" = None
-    runtime_reason: "tuple[Grade, str] | None" = None
-    interrupted: str = ""
-    is_overloaded: bool = False
-    had_faults: bool = True
-
-
-UNFINISHED: Final = RuntimeFindings(
-    inconclusive_reason=("interrupted", "no violation in the recorded history, but the run saved no results")
-)
-"""The findings of a run that was killed, is still running, or had no disk space for its results."""
-
-
-def grade_of(history: History, verdicts: Sequence[Verdict], run: RuntimeFindings | None = None) -> "tuple[Grade, str]":
-    """Return the overall verdict and its reason. The first of these that applies decides:
-
-    1. A crash or violation.
-    2. An interruption of the run.
-    3. A checker's unknown verdict.
-    4. `run.runtime_reason`.
-    5. A vacuous history.
-    6. `run.inconclusive_reason`. Without one, the run is valid.
-    """
-    if run is None:
-        return grade_history(history, verdicts)
-    failure = _grade_failure(verdicts, run)
-    if failure is not None:
-        grade, sentence = failure
-        return grade, "; ".join(filter(None, (sentence, run.interrupted)))
-    if run.interrupted:
-        return "unknown" if run.is_overloaded else "interrupted", run.interrupted
-    grade, sentence = grade_history(history, verdicts)
-    if run.runtime_reason is not None and grade != "unknown":
-        return run.runtime_reason
-    if run.inconclusive_reason is None:
-        return grade, sentence
-    # A stored run that was interrupted, or that its own checkers found invalid (`findings_in`), also overrules 3 and 5.
-    is_overruled = grade == "valid" or run.inconclusive_reason[0] in ("invalid", "interrupted")
-    return run.inconclusive_reason if is_overruled else (grade, sentence)
+    reasons = history_reasons(history, verdicts)
+    violations = [sentence for _, sentence in failure_sentences(verdicts)]
+    observed = [Observed("; ".join(violations))] if violations else []
+    if record is not None:
+        of_own_checkers = f"according to the run's own checkers: {record.sentence}"
+        if record.grade in ("invalid", "crashed"):
+            observed = _stored_failures(record, verdicts)
+        if is_cut_short(record):
+            interrupted = f"no violation before the run was cut short ({record.sentence})"
+        elif record.grade in ("vacuous", "inert") or "overloaded" in record.doubts:
+            code = reason_code_of(record.grade, record.reason_code, record.doubts)
+            reasons.append(InconclusiveReason(record.sentence, code, record.grade))
+        elif has_other_checkers and record.grade == "invalid":
+            observed = observed or [Observed(of_own_checkers)]
+        elif has_other_checkers and record.grade == "unknown":
+            reasons.append(InconclusiveReason(of_own_checkers, record.reason_code))
+        elif record.objection:
+            grade, sentence = record.objection
+            reasons.append(InconclusiveReason(sentence, record.reason_code, grade))
+    decision = decide(observed, reasons, interrupted)
+    return decision.grade, decision.sentence or pass_reason(verdicts)
 
 
-def findings_in(record: "RunRecord", *, has_other_checkers: bool) -> RuntimeFindings:
-    """The findings of a stored run. If the run's own checkers are not loaded, their stored grade counts too."""
-    reason = record.objection  # the stored `inconclusive_reason`
-    if is_cut_short(record):
-        reason = "interrupted", f"no violation before the run was cut short ({record.sentence})"
-    elif record.grade in ("vacuous", "inert") or "overloaded" in record.doubts:
-        reason = record.grade, record.sentence
-    elif has_other_checkers and record.grade in ("invalid", "unknown"):
-        reason = record.grade, f"according to the run's own checkers: {record.sentence}"
-    return RuntimeFindings(
-        record.findings, record.liveness, record.crashes, reason, had_faults=bool(record.faults_begun)
-    )
+def failure_sentences(
+    verdicts: Sequence[Verdict],
+    crashes: "Sequence[Crash]" = (),
+    findings: "Sequence[Finding]" = (),
+    liveness: "Liveness | None" = None,
+    *,
+    had_faults: bool = True,
+) -> "Iterator[tuple[FailureSource, str]]":
+    """Yield the record of each failure with its message. The history shows only the violations in `verdicts`."""
+    yield from ((crash, crash.sentence) for crash in crashes)
+    yield from ((verdict, verdict.reason) for verdict in verdicts if verdict.validity is Validity.INVALID)
+    for finding in findings:
+        location = "" if finding.is_check else f" at {finding.node}"
+        yield finding, f"{finding.title}{location}: {finding.sentence}"
+    if liveness is not None and liveness.promised and not liveness.met:
+        problem = "no recovery after the faults" if had_faults else "no service, even without faults"
+        yield liveness, f"{problem}: {liveness.sentence}"
+
+
+def history_reasons(history: History, verdicts: Sequence[Verdict]) -> list[InconclusiveReason]:
+    """Return the reasons why the history does not pass even if it has no violation, the most precise first."""
+    reasons = [InconclusiveReason(each.reason, CHECKER_ERROR) for each in verdicts if isinstance(each, CheckerError)]
+    undecided = [verdict for verdict in verdicts if verdict.validity is Validity.UNKNOWN]
+    why_undecided = "; ".join(verdict.reason for verdict in undecided)
+    if any(verdict.judged != 0 for verdict in undecided):
+        reasons.append(InconclusiveReason(why_undecided, "checker-limit"))
+    if why_vacuous := inconclusive_reason(history):
+        has_success = any(outcome == "ok" for _, outcome in history.counts)
+        code = "operation-never-succeeded" if has_success else "no-success"
+        reasons.append(InconclusiveReason(why_vacuous, code, "vacuous"))
+    if undecided:
+        reasons.append(InconclusiveReason(why_undecided, "nothing-to-check"))
+    return reasons
+
+
+def pass_reason(verdicts: Sequence[Verdict]) -> str:
+    return "; ".join(verdict.reason for verdict in verdicts)
 
 
 def is_cut_short(record: "RunRecord") -> bool:
     """Whether the run itself was interrupted, and not only the check of its history."""
     return record.grade == "interrupted" and "unchecked" not in record.doubts
-
-
-def grade_history(history: History, verdicts: Sequence[Verdict]) -> "tuple[Grade, str]":
-    """Return the verdict and its reason from the history alone, without a run's observations."""
-    if violations := [verdict.reason for verdict in verdicts if verdict.validity is Validity.INVALID]:
-        return "invalid", "; ".join(violations)
-    vacuous_reason = inconclusive_reason(history)
-    undecided = [verdict for verdict in verdicts if verdict.validity is Validity.UNKNOWN]
-    # If the checkers are undecided only because they had no operation to check, "vacuous" is more precise.
-    if undecided and (vacuous_reason is None or any(verdict.judged != 0 for verdict in undecided)):
-        return "unknown", "; ".join(verdict.reason for verdict in undecided)
-    if vacuous_reason is not None:
-        return "vacuous", vacuous_reason
-    return "valid", "; ".join(verdict.reason for verdict in verdicts)
-
-
-def _grade_failure(verdicts: Sequence[Verdict], run: RuntimeFindings) -> "tuple[Grade, str] | None":
-    """Return the verdict and reason of a failed run, or None if it did not fail.
-
-    Crashes, invariant violations and liveness failures are observed during the run. The history does not show them.
-    """
-    # A crash with an `excuse` is ignored, for example after a fault outside the fault model.
-    crashed = [crash.sentence for crash in run.crashes if not crash.excuse]
-    violations = crashed + [verdict.reason for verdict in verdicts if verdict.validity is Validity.INVALID]
-    for finding in run.findings:
-        location = "" if finding.is_check else f" at {finding.node}"
-        violations.append(f"{finding.title}{location}: {finding.sentence}")
-    if run.liveness is not None and run.liveness.promised and not run.liveness.met:
-        failure = "no recovery after the faults" if run.had_faults else "no service, even without faults"
-        violations.append(f"{failure}: {run.liveness.sentence}")
-    if not violations:
-        return None
-    more = len(violations) - 1
-    others = f" (and {more} more violation{'s' if more > 1 else ''})" if more else ""
-    return ("crashed" if crashed else "invalid"), violations[0] + others
 
 
 def weaker_guarantees(history: History, model: Model, verdict: Verdict, budget: Budget) -> "Graded | None":
@@ -167,3 +146,10 @@ def format_guarantees(graded: "Graded | None") -> tuple[str, ...]:
     from splitbrain.checkers.consistency import grading
 
     return grading.lines(graded)
+
+
+def _stored_failures(record: "RunRecord", verdicts: Sequence[Verdict]) -> list[Observed]:
+    crashes = [crash for crash in record.crashes if not crash.excuse]
+    had_faults = bool(record.faults_begun)
+    sentences = failure_sentences(verdicts, crashes, record.findings, record.liveness, had_faults=had_faults)
+    return [Observed(sentence, is_crash=source in crashes) for source, sentence in sentences]

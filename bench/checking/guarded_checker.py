@@ -1,4 +1,4 @@
-"""Catches a checker's exceptions. They say nothing about the system, so the run is saved with an unknown verdict."""
+"""Catches a checker's exceptions. They say nothing about the system, so the run is saved, and blocks a pass."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
@@ -10,6 +10,9 @@ from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.errors import SplitbrainError, UsageError
 from splitbrain.histories.history import History
 from splitbrain.support.tracebacks import line_of
+
+from ..runtimes.traceback_lines import traceback_lines
+from .grades import CheckerError
 
 
 @dataclass(frozen=True)
@@ -46,18 +49,18 @@ class GuardedChecker:
             for verdict in stages(self.checker, history, budget):
                 if not isinstance(verdict, Verdict):
                     reason = f"the checker {self.name} returned {verdict!r:.80}, not a splitbrain.Verdict"
-                    yield Verdict(self.name, Validity.UNKNOWN, reason)
+                    yield CheckerError(self.name, Validity.UNKNOWN, reason)
                     return
                 last = verdict
                 yield verdict
             if last is None:
-                yield Verdict(self.name, Validity.UNKNOWN, f"the checker {self.name} returned no verdict")
+                yield CheckerError(self.name, Validity.UNKNOWN, f"the checker {self.name} returned no verdict")
         except SplitbrainError:
             raise
         except (Exception, SystemExit) as error:
             reason = self._describe_error(error)
             if last is None:
-                yield Verdict(self.name, Validity.UNKNOWN, reason)
+                yield CheckerError(self.name, Validity.UNKNOWN, reason, details={"traceback": traceback_lines(error)})
             else:
                 yield replace(last, reason=f"{last.reason}; {reason}")
 

@@ -1,4 +1,4 @@
-"""Decides whether a run without violations tested too little to pass.
+"""Finds the reasons why a run without violations tested too little to pass.
 
 For example, a system that refuses every request never returns a wrong result. Such a run is "vacuous": the clients
 achieved too little. A run whose faults hit nothing is "inert". Most rules are functions in `RULES`, at the end of this
@@ -10,9 +10,9 @@ interdependent services, such as those of a compose file.
 """
 
 from collections import defaultdict
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from itertools import takewhile
-from typing import Final, NamedTuple
+from typing import Final
 
 from splitbrain.checkers.stats import MIN_INVOCATIONS
 from splitbrain.histories.history import History
@@ -22,8 +22,8 @@ from splitbrain.nemesis.effects import none_had_effect
 from splitbrain.nemesis.fault import Effect, Fault, Trigger
 from splitbrain.reports.formatting.text import duration, pluralize
 from splitbrain.reports.metrics.fault_phase import SLICE_COUNT, count_by_slice
+from splitbrain.reports.model.reason_codes import UNREAD_SERVERS, InconclusiveReason
 from splitbrain.reports.model.record import Grade
-from splitbrain.reports.model.setup_codes import UNREAD_SERVERS
 
 from .fault_coverage import is_any_tested
 from .replica_reads import too_few_readers
@@ -43,50 +43,17 @@ NO_SPLIT_BRAIN: Final = (
     + TRY_OTHER_SEEDS
 )
 NO_STALL: Final = "no thread was suspended: the servers are single-threaded, or no thread reached a planned location"
-UNTESTED_FAULT_CODES: Final = ("no-fault-effect", "no-operation-under-faults", "no-fault-tested", "no-partition-tested")
-"""The codes of runs in which the system worked, but the faults happened to test nothing."""
 MIN_APPLICATION_SUCCESSES: Final = 5
 """The number of successes that an application needs before the heal, if most of its operations fail."""
 
 
-class InconclusiveReason(NamedTuple):
-    """Why a run is inconclusive. `code` is stored as `RunRecord.reason_code`, so do not reword it."""
-
-    grade: Grade
-    code: str
-    sentence: str
-
-    @property
-    def grade_and_reason(self) -> tuple[Grade, str]:
-        return self.grade, self.sentence
-
-
-def inconclusive_reason_of(run: RunMetrics) -> InconclusiveReason | None:
-    """Return the first reason why the run is inconclusive, or None."""
-    reason = _first_reason(run)
-    if reason is not None and reason.grade == "vacuous" and (outage := unserved_majority(run)):
+def inconclusive_reasons(run: RunMetrics) -> list[InconclusiveReason]:
+    """Return the reasons why the run tested too little, the most basic first."""
+    reasons = list(_reasons(run))
+    if reasons and reasons[0].grade == "vacuous" and (outage := unserved_majority(run)):
         # The system itself was unavailable, so a longer test would not help.
-        return InconclusiveReason("vacuous", "majority-unavailable", outage.sentence)
-    return reason
-
-
-def _first_reason(run: RunMetrics) -> InconclusiveReason | None:
-    finished = run.finished
-    healed_at = finished.summary.healed_at
-    is_application = run.system.fault_model.application
-    must_serve_until = None if is_application else healed_at  # None disables the rule on success under faults.
-    if fault_reason := ineffective_faults_reason(finished.history, finished.faults, finished.effects, must_serve_until):
-        return fault_reason
-    if healed_at is None or run.has_fixed_requests:
-        return None
-    # The test asked for thread suspensions ("stalls"), but none occurred.
-    if not finished.faults and (run.test.faults == "stall" or (run.test.plan and run.test.plan.stalls)):
-        return InconclusiveReason("inert", "no-thread-suspended", NO_STALL)
-    rules = APPLICATION_RULES if is_application else RULES
-    for grade, code, rule in rules:
-        if sentence := rule(run):
-            return InconclusiveReason(grade, code, sentence)
-    return None
+        reasons.insert(0, InconclusiveReason(outage.sentence, "majority-unavailable", "vacuous"))
+    return reasons
 
 
 def ineffective_faults_reason(
@@ -101,9 +68,8 @@ def ineffective_faults_reason(
         # `downgraded` says how a fault was weakened to stay within the fault model.
         reason = next((f": {format_fault_detail(effect.downgraded)}" for effect in effects if effect.downgraded), "")
         reason = reason or next(map(_unreached_point_advice, filter(_waits_for_point, plan)), "")
-        return InconclusiveReason(
-            "inert", "no-fault-effect", f"{planned} had {'no' if len(plan) == 1 else 'an'} effect{reason}"
-        )
+        sentence = f"{planned} had {'no' if len(plan) == 1 else 'an'} effect{reason}"
+        return InconclusiveReason(sentence, "no-fault-effect", "inert")
 
     # Divide the fault phase into equal time slices. A tenth of those with an operation must have a success.
     under_faults = count_by_slice(history, effects, healed_at)
@@ -113,7 +79,24 @@ def ineffective_faults_reason(
         f"too few operations succeeded under faults ({sum(under_faults.succeeded):,} of {sum(under_faults.invoked):,}, "
         f"in {under_faults.served_slices} of {SLICE_COUNT} time slices)"
     )
-    return InconclusiveReason("vacuous", "few-successes-under-faults", sentence)
+    return InconclusiveReason(sentence, "few-successes-under-faults", "vacuous")
+
+
+def _reasons(run: RunMetrics) -> Iterator[InconclusiveReason]:
+    finished = run.finished
+    healed_at = finished.summary.healed_at
+    is_application = run.system.fault_model.application
+    must_serve_until = None if is_application else healed_at  # None disables the rule on success under faults.
+    if fault_reason := ineffective_faults_reason(finished.history, finished.faults, finished.effects, must_serve_until):
+        yield fault_reason
+    if healed_at is None or run.has_fixed_requests:
+        return
+    # The test asked for thread suspensions ("stalls"), but none occurred.
+    if not finished.faults and (run.test.faults == "stall" or (run.test.plan and run.test.plan.stalls)):
+        yield InconclusiveReason(NO_STALL, "no-thread-suspended", "inert")
+    for grade, code, rule in APPLICATION_RULES if is_application else RULES:
+        if sentence := rule(run):
+            yield InconclusiveReason(sentence, code, grade)
 
 
 def _waits_for_point(fault: Fault) -> bool:
@@ -272,7 +255,7 @@ RULES: Final[Sequence[tuple[Grade, str, Callable[[RunMetrics], str]]]] = (
     ("vacuous", "no-fault-tested", no_fault_tested),
     ("vacuous", "no-partition-tested", no_chance_of_split_brain),
 )
-"""The rules as (grade, code, function). A function returns its reason or "". The first reason decides."""
+"""The rules as (grade, code, function). A function returns its reason or ""."""
 APPLICATION_RULES: Final[Sequence[tuple[Grade, str, Callable[[RunMetrics], str]]]] = (
     ("vacuous", "no-write", no_write),
     ("vacuous", "no-write-before-recovery", no_write_before_recovery),

@@ -5,40 +5,33 @@ fails in the simulator. The server may then crash, lose the snapshot, or copy it
 A failure that this can explain is reported with the remedy, and makes the run inconclusive.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterator
 from itertools import takewhile
 from math import inf
 
-from msgspec.structs import replace
-
-from splitbrain.checkers.verdict import Verdict
 from splitbrain.nemesis.family import KILLS
 from splitbrain.reports.model.caveat import Caveat
-from splitbrain.reports.model.checked_run import CheckedRun
-from splitbrain.reports.model.failure import Failure, failures_of
-from splitbrain.reports.model.pass_rule import as_unconfirmed
-from splitbrain.reports.model.record import RunRecord
-from splitbrain.reports.model.setup_codes import REFUSED_MOVE
+from splitbrain.reports.model.failure import Failure
+from splitbrain.reports.model.reason_codes import REFUSED_MOVE
 
 from ..runtimes.file_usage import RefusedMove
+from .decision import Explanation
 from .finished_run import FinishedRun
 from .live_check import LiveChecker
 from .run_metrics import RunMetrics
 
 
-def with_refused_moves(record: RunRecord, run: RunMetrics, verdicts: Sequence[Verdict]) -> RunRecord:
-    """Return the record as inconclusive if refused moves can explain all its failures, and otherwise unchanged."""
-    moves = run.finished.runtime.files.refused_moves
-    failures = list(failures_of(CheckedRun(record, run.finished.history, verdicts))) if moves else []
-    causes = [_cause_of(failure, run) for failure in failures]
-    cause = causes[0] if causes and all(causes) else None
-    if cause is None:
-        return record
-    sentence = f"{cause.sentence}; this may explain the run's failure ({failures[0].name})"
-    observed = record.sentence.replace(f"; {cause.sentence}", "")  # A crash's message has the remedy too.
-    other_warnings = (warning for warning in record.warnings if warning != cause.sentence)
-    unconfirmed = as_unconfirmed(record, REFUSED_MOVE, sentence, failures[0].name)
-    return replace(unconfirmed, warnings=(f"unconfirmed failure: {observed}", *other_warnings))
+def refused_move_explanations(failure: Failure, run: RunMetrics) -> Iterator[Explanation]:
+    """Yield the first refused move that can explain the failure, if there is one."""
+    finished = run.finished
+    harmful_from = {move: _harmful_from(move, failure, finished) for move in finished.runtime.files.refused_moves}
+    if not harmful_from:
+        return
+    move, since = min(harmful_from.items(), key=lambda item: item[1])
+    # A liveness failure is dated to its first unserved request, which may itself have led to the move.
+    time = finished.summary.ended_at if failure.kind == "liveness" else failure.time
+    if since <= time and not (failure.kind == "answer" and _has_violation_before(since, run)):
+        yield Explanation(REFUSED_MOVE, f"{move.sentence}; this may explain the run's failure ({failure.name})")
 
 
 def refused_move_caveats(run: FinishedRun) -> tuple[Caveat, ...]:
@@ -47,18 +40,6 @@ def refused_move_caveats(run: FinishedRun) -> tuple[Caveat, ...]:
         if _next_kill(move, run) < inf:
             return (Caveat(REFUSED_MOVE, move.sentence),)
     return ()
-
-
-def _cause_of(failure: Failure, run: RunMetrics) -> RefusedMove | None:
-    """Return the first move that can explain the failure, or None."""
-    finished = run.finished
-    harmful_from = {move: _harmful_from(move, failure, finished) for move in finished.runtime.files.refused_moves}
-    move, since = min(harmful_from.items(), key=lambda item: item[1])
-    # A liveness failure is dated to its first unserved request, which may itself have led to the move.
-    time = finished.summary.ended_at if failure.kind == "liveness" else failure.time
-    if time < since or (failure.kind == "answer" and _has_violation_before(since, run)):
-        return None
-    return move
 
 
 def _harmful_from(move: RefusedMove, failure: Failure, run: FinishedRun) -> float:

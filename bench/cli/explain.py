@@ -24,8 +24,8 @@ from splitbrain.histories.store import load
 from splitbrain.reports.events.schema import Function, Trace
 from splitbrain.reports.formatting.labels import display_facts, group_name, verdict_name
 from splitbrain.reports.formatting.text import pluralize, printable
+from splitbrain.reports.model.reason_codes import REFUSED_MOVE
 from splitbrain.reports.model.record import EXACT_REPLAY, NO_PROMISE, RunRecord
-from splitbrain.reports.model.setup_codes import REFUSED_MOVE
 from splitbrain.reports.terminal.event_table import conclusion_lines, state_lines, stuck_lines
 from splitbrain.reports.terminal.line import Line
 from splitbrain.reports.terminal.verbose import (

@@ -7,6 +7,7 @@ of a run by versions and file hashes.
 import zlib
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from itertools import zip_longest
 from pathlib import Path
 from typing import Final, Literal, TypeAlias
@@ -14,7 +15,8 @@ from typing import Final, Literal, TypeAlias
 from msgspec.structs import replace
 
 from splitbrain.reports.events.files import open_text
-from splitbrain.reports.formatting.text import pluralize, printable
+from splitbrain.reports.formatting.labels import verdict_label
+from splitbrain.reports.formatting.text import format_value, pluralize, printable
 from splitbrain.reports.model.failure import Failure, failures_of
 from splitbrain.reports.terminal.brief import command_line
 from splitbrain.reports.terminal.line import Line
@@ -60,12 +62,23 @@ class Replay:
     def had_failure(self) -> bool:
         return exit_code_for(self.recorded.record.grade) == INVALID
 
-    @property
+    @cached_property
     def has_same_events(self) -> bool | None:
         """None if the runs cannot be compared."""
         recorded, replayed = self.recorded.record, self.result.record
-        is_comparable = recorded.event_log and recorded.is_complete and replayed.is_complete
-        return recorded.event_log == replayed.event_log if is_comparable else None
+        if not (recorded.event_log and recorded.is_complete and replayed.is_complete):
+            return None
+        # The hash of external programs covers their packets, but not what the clients made of them.
+        return recorded.event_log == replayed.event_log and not self.history_difference
+
+    @cached_property
+    def history_difference(self) -> str:
+        """Describe the first operation with another result than in the recorded run, or return ""."""
+        for old, new in zip(RunObservation.stored(self.path).operations, self.result.history.operations, strict=False):
+            if (old.outcome, old.output) != (new.outcome, new.output):
+                results = (f"{each.outcome} {format_value(each.output)}" for each in (old, new))
+                return f"operation {old.index} ({old.f}) was {', and is now '.join(results)}"
+        return ""
 
     @property
     def is_edited(self) -> bool:
@@ -84,9 +97,10 @@ class Replay:
 
     @property
     def exit_code(self) -> int:
-        if self.assessment is None or self.assessment.status == "failed":
-            return self.deciding_run.exit_code
-        return VALID if self.assessment.status == "passed" else NOT_A_PASS
+        """A replay of a failure passes only if it confirms a fix."""
+        if self.outcome in ("diverged", "inconclusive"):
+            return NOT_A_PASS
+        return VALID if self.outcome == "failure-gone" else self.deciding_run.exit_code
 
     @property
     def outcome(self) -> Outcome | None:
@@ -179,9 +193,15 @@ def _pass_details(assessment: Assessment) -> Iterator[str]:
 
 def _comparison(replay: Replay) -> str:
     """State whether the two runs have the same events."""
-    if not replay.result.record.event_log:
+    recorded, replayed = replay.recorded.record, replay.result.record
+    if not replayed.event_log:
         return "The same test was run again. Only simulated runs are deterministic."
-    if replay.recorded.record.event_log == replay.result.record.event_log:
+    if recorded.event_log == replayed.event_log:
+        difference = replay.history_difference
+        if not difference and recorded.grade != replayed.grade:
+            difference = f"the verdict was {verdict_label(recorded.grade)}"
+        if difference:
+            return f"NOT the same as recorded: the event logs are equal, but {difference}."
         return "Same as recorded: the event logs are equal."
     if replay.has_same_events is None:
         return "Nothing to compare with: one of the two runs was interrupted."

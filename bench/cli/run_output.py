@@ -13,7 +13,7 @@ from splitbrain.checkers.checker import Budget
 from splitbrain.reports.formatting.labels import verdict_name
 from splitbrain.reports.formatting.text import sanitize_text
 from splitbrain.reports.model.checked_run import CheckedRun
-from splitbrain.reports.model.pass_rule import blocks_pass
+from splitbrain.reports.model.pass_rule import permits_pass
 from splitbrain.reports.model.record import RunRecord
 from splitbrain.reports.terminal import brief as digest
 from splitbrain.reports.terminal.line import Line
@@ -189,6 +189,7 @@ def brief(
 
     # The verdict, its details, and the next steps.
     lines += digest.pass_lines(record, results.operations) if record.grade == "valid" else [verdict]
+    lines += (Line(f"  {line}") for line in record.traceback)
     is_shrunk = explained.size != results.size
     if violation is not None:
         lines += digest.failure_facts(explained.record, violation)
@@ -209,7 +210,7 @@ def failure_notice(seed_label: str, found_by: Sequence[str]) -> str:
 
 def advice_lines(record: RunRecord, directory: Path | None) -> list[Line]:
     """Return the next step after an inconclusive run, unless its verdict has more specific advice."""
-    has_own_advice = record.unserved_majority or blocks_pass(record)
+    has_own_advice = record.unserved_majority or not permits_pass(record)
     if record.grade not in ADVICE or has_own_advice:
         return []
     if record.grade != "vacuous" or record.faults_begun:

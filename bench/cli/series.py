@@ -31,9 +31,8 @@ from ..campaign.grouping.inconclusive import RUNS_PER_INCONCLUSIVE, inconclusive
 from ..campaign.grouping.tally import Tally
 from ..campaign.output.terminal import format_verdict_counts, ignored_lines, totals
 from ..campaign.output.totals_table import totals_table
-from ..checking.inconclusive import UNTESTED_FAULT_CODES
 from ..definition.catalogue import declared_name
-from ..exit_codes import INVALID, NOT_A_PASS, worst
+from ..exit_codes import INVALID, NOT_A_PASS, VALID, worst
 from ..secondary_failures import secondary_failure_lines
 from ..storage.run_directory import link_latest
 from .run_output import failure_notice
@@ -93,16 +92,12 @@ class Series:
 
     @property
     def exit_code(self) -> int:
-        codes = () if self.tolerates_inconclusive_runs else self.tally.exit_codes
-        return worst([*codes, *([] if self.is_complete else [NOT_A_PASS])])
+        return worst([self.tally.exit_code("series"), VALID if self.is_complete and self.is_half_valid else NOT_A_PASS])
 
     @property
-    def tolerates_inconclusive_runs(self) -> bool:
-        """Whether at least half of the runs passed, and the others only drew faults that tested nothing."""
-        are_unlucky = all(
-            bucket.examples[0].reason_code in UNTESTED_FAULT_CODES for bucket in self.tally.buckets.values()
-        )
-        return are_unlucky and 2 * self.tally.grades["valid"] >= self.count
+    def is_half_valid(self) -> bool:
+        """Whether at least half of the runs passed. The others may be tolerated."""
+        return 2 * self.tally.grades["valid"] >= self.count
 
     def on_result(self, row: ResultRow) -> None:
         """Buffer a result until all earlier seeds are shown. Raises ContractError if the first run did not start."""
@@ -156,7 +151,7 @@ class Series:
 
     def _campaign_hint(self) -> list[Line]:
         """Suggest `campaign`, which tolerates a few inconclusive runs, if only those keep this series from passing."""
-        if not self.is_complete or self.tolerates_inconclusive_runs or inconclusive_reason_of(self.tally):
+        if not self.is_complete or self.exit_code == VALID or inconclusive_reason_of(self.tally):
             return []
         if not all(group.is_inconclusive for group in self.tally.buckets.values()):  # Some may hide a failure.
             return []
@@ -207,6 +202,7 @@ def row_lines(row: ResultRow) -> Iterator[Line]:
         yield Line(f"{'FAILED':8} {row.seed_label}  it did not start: {row.sentence}", "bad")
         return
     yield Line(f"{verdict_label(row.grade):8} {row.seed_label}  {row.sentence}", TONES.get(row.grade, "unsure"))
+    yield from (Line(f"  {line}") for line in row.traceback or ())
     yield from (Line(f"  note: {text}", "unsure") for text in row.warnings)
     if not is_certain(row):
         yield Line(f"  note: {CONTROL_PENDING_WARNING}", "unsure")

@@ -1,46 +1,39 @@
 """Builds a run's record, with its verdict, the reason for it, and its warnings.
 
 A *finding* is a broken invariant, assertion or final check. A *caveat* limits a pass, such as a fault type that was
-never injected. A *doubt* is a code for why a verdict is uncertain. A run can be inconclusive because it tested too
-little (`inconclusive_reason`), or for a reason that its mode reports (`runtime_reason`); both are (verdict, message).
+never injected. A *doubt* is a code for why a verdict is uncertain.
 """
 
-from collections import Counter
 from collections.abc import Iterator, Sequence
+from typing import cast
 
 from msgspec.structs import replace
 
 from splitbrain.checkers.advice.lints import nothing_acknowledged
 from splitbrain.checkers.stats import ERRORS_PREFIX, errors_suffix, frequent_errors
 from splitbrain.checkers.verdict import Validity
-from splitbrain.nemesis.injection.expected_exits import DISK_STALL
 from splitbrain.reports.formatting.clients import client_names, with_client_names
 from splitbrain.reports.metrics.churn import describe_fault_sequence
 from splitbrain.reports.metrics.crash_points import describe_locations, last_faults_at_points
 from splitbrain.reports.metrics.suspension import stall_before_crash
 from splitbrain.reports.model.failure import IGNORED_PREFIX
+from splitbrain.reports.model.pass_rule import scopes_of
+from splitbrain.reports.model.reason_codes import CHECKER_ERROR, FAILED_AFTER_START, InconclusiveReason
 from splitbrain.reports.model.record import NO_PROMISE, Crash, Doubt, Finding, Grade, RunRecord
 from splitbrain.reports.model.server_record import ServerRecord
-from splitbrain.reports.model.setup_codes import SETUP_CODES
 from splitbrain.systems.system import Deployment, System
 
 from ..checking.bypassed_faults import bypass_reason
 from ..checking.caveats import caveats_of, extent_of
+from ..checking.decision import Decision, Observed, decide, least_tolerated
 from ..checking.finished_run import FinishedRun
-from ..checking.grades import RuntimeFindings, format_guarantees, grade_of
-from ..checking.inconclusive import InconclusiveReason, inconclusive_reason_of
+from ..checking.grades import CheckerError, format_guarantees, history_reasons, pass_reason
+from ..checking.inconclusive import inconclusive_reasons
 from ..checking.live_check import LiveChecker
 from ..checking.missed_faults import missed_faults
-from ..checking.refused_moves import with_refused_moves
+from ..checking.observations import observed_failures
 from ..checking.run_metrics import RunMetrics
 from ..checking.stages import Verdicts
-from ..checking.undeclared_limits import (
-    is_undecided_exit,
-    with_failed_after_start,
-    with_failed_undo,
-    with_scheduled_expiry,
-    with_undeclared_limits,
-)
 from ..checking.unserved_majority import unserved_majority
 from ..definition.test import Test
 from ..runtimes.registry import runtime_kind_for
@@ -63,41 +56,33 @@ def record_of(
     summary = run.summary
 
     # The verdict
-    inconclusive = bypass_reason(metrics) or inconclusive_reason_of(metrics)
-    inconclusive_reason = inconclusive.grade_and_reason if inconclusive else None
-    runtime_reason = run.runtime.inconclusive_reason
-    findings = _counted_findings(metrics, checked)
-    observed = RuntimeFindings(
-        findings,
-        summary.liveness,
-        summary.crashes,
-        inconclusive_reason,
-        runtime_reason,
-        interrupted,
-        run.is_overloaded,
-        had_faults=any(effect.started is not None for effect in run.effects),
-    )
-    grade, reason = grade_of(run.history, checked.verdicts, observed)
+    findings = [replace(finding, is_ignored=_is_ignored(finding, metrics)) for finding in summary.findings]
+    observed = observed_failures(metrics, checked.verdicts, findings)
+    problems = list(_problems(run))
+    untested = [*filter(None, [bypass_reason(metrics)]), *inconclusive_reasons(metrics)]
+    reasons = [*problems, *history_reasons(run.history, checked.verdicts), *untested]
+    decision = decide(observed, reasons, "" if run.is_overloaded else interrupted)
+    grade = decision.grade
     has_failed = grade in ("invalid", "crashed")
-    is_decided_by_runtime = (grade, reason) == runtime_reason
-    reason_code = "" if is_decided_by_runtime else _reason_code((grade, reason), inconclusive, run)
+    objection = decision if decision.unconfirmed_failure else least_tolerated([*problems, *untested])
 
     # The warnings
-    ignored = tuple(_ignored_failures(metrics, checked))
+    has_violation = any(verdict.validity is Validity.INVALID for verdict in checked.verdicts)
+    ignored = tuple(dict.fromkeys(_ignored_failures(observed, metrics, has_violation=has_violation)))
     warnings = _relevant_warnings((*ignored, *warnings), metrics, has_failed=has_failed)
+    warnings = _with_other_reasons(warnings, decision, observed, [*problems, *_checker_errors(reasons)])
     outage = unserved_majority(metrics)  # a connected majority that served no client during a partition
-    if outage is not None and reason_code != "majority-unavailable":
+    if outage is not None and decision.code != "majority-unavailable":
         warnings = (*warnings, outage.sentence)
-    if runtime_reason is not None and not is_decided_by_runtime:
-        _, runtime_message = runtime_reason
-        warnings = (runtime_message, *warnings)
 
     # The message
-    is_self_contained = is_decided_by_runtime or reason_code in SETUP_CODES
-    sentence = reason if is_self_contained else _with_details(reason, grade, metrics, live_checker)
+    reason = sentence = decision.sentence or pass_reason(checked.verdicts)
     caveats = caveats_of(metrics, checked.verdicts) if grade == "valid" else ()
-    if not has_failed and grade != "interrupted":
+    if has_failed:
+        sentence = _with_details("; ".join(filter(None, (reason, interrupted))), grade, metrics, live_checker)
+    elif grade == "valid" or scopes_of(decision.code):  # Any other reason needs the reader's full attention.
         limits = (caveat.text for caveat in caveats or run.runtime.caveats)
+        sentence = _with_details(reason, grade, metrics, live_checker)
         sentence = "; ".join(filter(None, (sentence, *limits, run.runtime.remark)))
 
     names = client_names(run.history.operations) if grade != "valid" else {}
@@ -110,39 +95,34 @@ def record_of(
         healed_at=summary.healed_at,
         ended_at=summary.ended_at,
         effects=run.effects,
-        findings=findings,
+        # A finding that --fail-on ignores is kept only as the precursor of a violation.
+        findings=tuple(finding for finding in findings if has_violation or not finding.is_ignored),
         liveness=summary.liveness,
         event_log=run.runtime.trace.hash,
         clients=test.clients,
         warnings=(*warnings, *_unconfirmed_reads(run.runtime.servers, checked)),
         beyond=tuple(with_client_names(line, names) for line in format_guarantees(checked.graded)),
-        crashes=summary.crashes,
+        crashes=tuple(map(_with_final_excuse, summary.crashes, observed)),
         waited=summary.waited,
         started_at=summary.started_at,
         tested=metrics.tested,
-        objection=runtime_reason or inconclusive_reason,
+        objection=(objection.grade, objection.sentence) if objection else None,
         assertions=run.runtime.assertions,
         place=describe_fault_sequence(summary.changes) if has_failed else "",
         unserved_majority=outage.servers if outage else (),
         cut_short=bool(run.interrupted),
-        doubts=run.runtime.doubts if is_decided_by_runtime else _doubts(run, interrupted),
+        doubts=tuple(_doubts(run, decision, interrupted, checked)),
         ignored=ignored,
         server_count=servers,
-        reason_code=reason_code,
+        reason_code=decision.code,
+        unconfirmed_failure=decision.unconfirmed_failure,
+        traceback=_checker_traceback(checked),
         caveats=caveats,
         summary=reason if grade == "valid" else "",
         notes=_notes(metrics, live_checker) if grade == "valid" else (),
         invariants=_unbroken_invariants(metrics),
     )
-    if run.summary.exchanges:
-        from ..checking.responses.record import with_responses  # Only declared stores need it.
-
-        record = with_responses(record, run, checked.verdicts)
-    record = with_refused_moves(record, metrics, checked.verdicts)
-    record = with_scheduled_expiry(record, metrics, checked.verdicts)
-    record = with_failed_after_start(record, run, checked.verdicts)
-    record = with_failed_undo(record, run, checked.verdicts)
-    return with_undeclared_limits(record, metrics)
+    return _with_responses(record, run, checked) if summary.exchanges else record
 
 
 def with_location(record: RunRecord, fault_count: int) -> RunRecord:
@@ -199,8 +179,6 @@ def _relevant_warnings(warnings: Sequence[str], metrics: RunMetrics, *, has_fail
 
 def _with_details(sentence: str, grade: Grade, metrics: RunMetrics, live_checker: LiveChecker | None) -> str:
     """Extend a verdict's reason with an early stop, the extent of a pass, and the clients' most common errors."""
-    if grade == "interrupted":
-        return sentence
     if live_checker and live_checker.stopped:
         sentence += f"; {live_checker.stopped}"
     if grade == "valid" and metrics.finished.summary.healed_at is not None:
@@ -210,53 +188,88 @@ def _with_details(sentence: str, grade: Grade, metrics: RunMetrics, live_checker
     return sentence
 
 
-def _reason_code(graded: tuple[Grade, str], inconclusive: InconclusiveReason | None, run: FinishedRun) -> str:
-    """Return the code of the rule that made the run or its history inconclusive, or ""."""
-    if inconclusive is not None and graded == inconclusive.grade_and_reason:
-        return inconclusive.code
-    if graded[0] != "vacuous":
-        return ""
-    has_success = any(op.outcome == "ok" for op in run.history.operations)
-    return "operation-never-succeeded" if has_success else "no-success"
-
-
-def _doubts(run: FinishedRun, interrupted: str) -> tuple[Doubt, ...]:
+def _problems(run: FinishedRun) -> Iterator[InconclusiveReason]:
+    """Yield the reasons that the runtime and the clients report. Each is shown even if it does not decide."""
+    if ambiguity := run.ambiguous_response:
+        yield InconclusiveReason(ambiguity.sentence, ambiguity.code)
+    if run.runtime.failed_after_start and run.summary.healed_at is not None:
+        yield InconclusiveReason(
+            f"{run.runtime.failed_after_start}; fix that function or the server", FAILED_AFTER_START
+        )
     if run.is_overloaded:
-        return ("overloaded",)
-    return ("unchecked",) if interrupted and not run.interrupted else ()  # Only the check was interrupted.
+        yield InconclusiveReason(run.interrupted, "overloaded")
+    if run.runtime.inconclusive_reason:
+        yield run.runtime.inconclusive_reason
 
 
-def _ignored_failures(metrics: RunMetrics, checked: Verdicts) -> Iterator[str]:
-    """A warning for each failure that was observed and does not count."""
-    test, summary = metrics.test, metrics.finished.summary
-    for finding in summary.findings:
-        if _is_ignored(finding, metrics) and not _has_violation(checked):
-            yield f"{IGNORED_PREFIX}{finding.title}, which --fail-on {test.goal} does not count"
-    if not _runs_on_other_hosts(test, metrics.system):
-        yield from (f"{IGNORED_PREFIX}after a fault outside the fault model, {lost}" for lost in summary.lost)
-    yield from _ignored_crashes([crash for crash in summary.crashes if not is_undecided_exit(crash, metrics)])
+def _with_other_reasons(
+    warnings: Sequence[str], decision: Decision, observed: Sequence[Observed], reasons: Sequence[InconclusiveReason]
+) -> tuple[str, ...]:
+    """Add the unconfirmed failures and the reasons to the warnings, and drop whatever the verdict states."""
+    unconfirmed = [each for each in observed if each.possible_explanations and not each.permission]
+    if decision.unconfirmed_failure:
+        others = [
+            f"unconfirmed failure: {each.sentence}" for each in unconfirmed if each.sentence not in decision.sentence
+        ]
+    else:
+        others = [each.possible_explanations[0].question for each in unconfirmed[:1]]
+    texts = (*others, *(reason.sentence for reason in reasons), *warnings)
+    return tuple(text for text in dict.fromkeys(texts) if not decision.sentence.startswith(text))
+
+
+def _checker_errors(reasons: Sequence[InconclusiveReason]) -> list[InconclusiveReason]:
+    return [reason for reason in reasons if reason.code == CHECKER_ERROR]
+
+
+def _checker_traceback(checked: Verdicts) -> tuple[str, ...]:
+    errors = (verdict for verdict in checked.verdicts if isinstance(verdict, CheckerError))
+    return next((cast(tuple[str, ...], error.details.get("traceback", ())) for error in errors), ())
+
+
+def _with_final_excuse(crash: Crash, observed: Observed) -> Crash:
+    """In a record, a crash that counts has no `excuse`."""
+    return crash if observed.possible_explanations else replace(crash, excuse="")
+
+
+def _with_responses(record: RunRecord, run: FinishedRun, checked: Verdicts) -> RunRecord:
+    """Add the raw responses of a declared store: the ambiguous one that decides, or those of the counterexample."""
+    from ..checking.responses.record import ambiguity_in_recovery, responses_in_counterexamples  # seldom needed
+
+    for ambiguity in filter(None, (ambiguity_in_recovery(run), run.ambiguous_response)):
+        if ambiguity.code == record.reason_code:
+            return replace(record, doubts=(*record.doubts, "unclear-response"), responses=(ambiguity.exchange,))
+    return replace(record, responses=responses_in_counterexamples(run, checked.verdicts))
+
+
+def _doubts(run: FinishedRun, decision: Decision, interrupted: str, checked: Verdicts) -> Iterator[Doubt]:
+    if run.is_overloaded:
+        yield "overloaded"
+    elif interrupted and not run.interrupted:  # Only the check was interrupted.
+        yield "unchecked"
+    if decision.grade == "unknown":
+        yield from run.runtime.doubts
+    if any(isinstance(verdict, CheckerError) for verdict in checked.verdicts):
+        yield "checker-error"
+
+
+def _ignored_failures(observed: Sequence[Observed], metrics: RunMetrics, *, has_violation: bool) -> Iterator[str]:
+    """A warning for each failure that does not count. Before a violation, a broken invariant is a part of its trace."""
+    for failure in observed:
+        if failure.permission and (failure.is_crash or not has_violation):
+            yield IGNORED_PREFIX + failure.permission.remark
+    if not _runs_on_other_hosts(metrics.test, metrics.system):
+        for lost in metrics.finished.summary.lost:
+            yield f"{IGNORED_PREFIX}after a fault outside the fault model, {lost}"
 
 
 def _runs_on_other_hosts(test: Test, system: System) -> bool:
     return test.remote is not None or system.cluster is not None
 
 
-def _counted_findings(metrics: RunMetrics, checked: Verdicts) -> tuple[Finding, ...]:
-    """Return the findings that count. One that --fail-on ignores is kept only as the precursor of a violation."""
-    findings = (
-        replace(finding, is_ignored=_is_ignored(finding, metrics)) for finding in metrics.finished.summary.findings
-    )
-    return tuple(finding for finding in findings if not finding.is_ignored or _has_violation(checked))
-
-
 def _is_ignored(finding: Finding, metrics: RunMetrics) -> bool:
     """The system's invariants (monitors), and those over reported events, count only with `--fail-on all`."""
     is_monitor = any(monitor.name == finding.monitor for monitor in metrics.system.monitors)
     return metrics.test.goal != "all" and (is_monitor or bool(finding.events))
-
-
-def _has_violation(checked: Verdicts) -> bool:
-    return any(verdict.validity is Validity.INVALID for verdict in checked.verdicts)
 
 
 def _pass_message(sentence: str, metrics: RunMetrics) -> str:
@@ -285,21 +298,6 @@ def _unbroken_invariants(metrics: RunMetrics) -> tuple[str, ...]:
         return ()
     broken = {finding.monitor for finding in metrics.finished.summary.findings}
     return tuple(monitor.name for monitor in metrics.system.monitors if monitor.name not in broken)
-
-
-def _ignored_crashes(crashes: Sequence[Crash]) -> Iterator[str]:
-    """Describe the crashes that are ignored because of a fault, with one line per node even if it crashed often."""
-    times = Counter(crash.node for crash in crashes if crash.excuse)
-    for node, count in times.items():
-        first = next(crash for crash in crashes if crash.node == node and crash.excuse)
-        count_note = f" (the first of {count} times)" if count > 1 else ""
-        if first.excuse == DISK_STALL:
-            when = "during a disk stall, which may trigger the declared watchdog"
-        elif first.excuse == "idle":
-            when = "after skipped time, which may trigger the declared expiry"
-        else:
-            when = f"after {first.excuse}, which is outside the fault model"
-        yield f"{IGNORED_PREFIX}{when}, {first.sentence}{count_note}; see its log"
 
 
 def _unconfirmed_reads(servers: ServerRecord | None, checked: Verdicts) -> tuple[str, ...]:

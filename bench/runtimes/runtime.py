@@ -17,7 +17,8 @@ from splitbrain.reports.events.schema import FinalState
 from splitbrain.reports.metrics.handlers import HandlerCoverage
 from splitbrain.reports.model.assertions import Assertion
 from splitbrain.reports.model.caveat import Caveat
-from splitbrain.reports.model.record import Doubt, Finding, Grade
+from splitbrain.reports.model.reason_codes import InconclusiveReason
+from splitbrain.reports.model.record import Doubt, Finding
 from splitbrain.reports.model.server_record import LogLine, RoleSpan, ServerRecord
 from splitbrain.reports.trace.steps import RecordedSteps
 from splitbrain.reports.traffic.observations import FileCall
@@ -76,10 +77,10 @@ class RuntimeRecord(Struct, frozen=True, kw_only=True):
     """Figures of the run with their names, in display order."""
     warnings: tuple[str, ...] = ()
     """Unexpected conditions to report to the user."""
-    inconclusive_reason: tuple[Grade, str] | None = None
-    """The verdict and reason if the run cannot pass despite correct responses, as when a command fails."""
+    inconclusive_reason: InconclusiveReason | None = None
+    """Why the run cannot pass despite correct responses, as when a command fails."""
     doubts: tuple[Doubt, ...] = ()
-    """Reason codes such as "overloaded", which apply to the run if `inconclusive_reason` decides its verdict."""
+    """Codes such as "lost-assertions", which apply to the run if its verdict is unknown."""
     caveats: tuple[Caveat, ...] = ()
     """The faults that the runtime had to omit."""
     remark: str = ""

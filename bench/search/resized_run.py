@@ -17,14 +17,15 @@ from msgspec.structs import replace
 from splitbrain.errors import ContractError, UsageError
 from splitbrain.nemesis import search_tuning
 from splitbrain.reports.model.failure import failure_of, failures_of, has_bug_signal
-from splitbrain.reports.model.setup_codes import CHOSEN_SIZE
+from splitbrain.reports.model.reason_codes import CHOSEN_SIZE
 
+from ..checking.decision import Explanation
 from ..definition.recorded_walk import without_walk
 from ..definition.test import Test
 from ..run import RunResult
 from ..runtimes.crash import origin_of
 from .refusals import only_refuses_requests, refuses_to_start, refuses_warm_up
-from .search_run import Observed, SearchRun
+from .search_run import SearchRun, Witness
 from .sizes import with_default_sizes
 
 RISKY_SIZES: Final = ("servers", "keys", "clients")
@@ -67,7 +68,7 @@ class ResizedRun(SearchRun):
             is_covered = self.unconfirmed or refuses_to_start(error) or refuses_warm_up(error)
             if result.test == retry or not is_covered:
                 is_refusal = refuses_to_start(error) or (size in REFUSABLE_SIZES and refuses_warm_up(error))
-                self._abandon(size, test, result, Observed.at_startup(error, test), is_refusal=is_refusal)
+                self._abandon(size, test, result, Witness.at_startup(error, test), is_refusal=is_refusal)
             return result
 
     def _assess(self, result: RunResult) -> None:
@@ -81,7 +82,7 @@ class ResizedRun(SearchRun):
             smaller = self._investigation.control(with_default_sizes(control.test, [size]))
             if smaller.grade == "valid":
                 is_refusal = size in REFUSABLE_SIZES and only_refuses_requests(control)
-                self._abandon(size, result.test, result, self._observed_in(control, control), is_refusal=is_refusal)
+                self._abandon(size, result.test, result, self._witness(control, control), is_refusal=is_refusal)
                 if is_refusal:
                     self.execute(self._reset(size, result.test))
                 else:
@@ -99,22 +100,20 @@ class ResizedRun(SearchRun):
         self.effort = replace(self.effort, sizes=tuple(pair for pair in chosen.items() if pair[0] not in names))
         return with_default_sizes(test, names)
 
-    def _abandon(self, size: str, test: Test, result: RunResult, observed: Observed, *, is_refusal: bool) -> None:
+    def _abandon(self, size: str, test: Test, result: RunResult, witness: Witness, *, is_refusal: bool) -> None:
         """Report that the system does not work with this size of the test, and avoid it from now on."""
         self._avoid(size)
         chosen = getattr(test, size)
         default = getattr(with_default_sizes(test, [size]), size)
-        if is_refusal:
-            self._ignore(
-                f"{observed.sentence}. This happens without faults when the search chooses {chosen} {size}, "
-                f"so the search continues with {default}. Run again: {observed.command}"
-            )
-        else:
-            advice = (
-                f"pass `--{size} {default}` if the system need not support {chosen}, "
-                f"or `--{size} {chosen}` to examine the failure"
-            )
-            self._add_unconfirmed(result, observed, CHOSEN_SIZE, f"{chosen} {size}", advice)
+        question = (
+            f"the run fails only with {chosen} {size}: {witness.sentence}; pass `--{size} {default}` if the system "
+            f"need not support {chosen}, or `--{size} {chosen}` to examine the failure"
+        )
+        remark = (
+            f"This happens without faults when the search chooses {chosen} {size}, "
+            f"so the search continues with {default}"
+        )
+        self._decide_limit(result, witness, Explanation(CHOSEN_SIZE, question, remark, is_refusal=is_refusal))
 
     def _advice(self, result: RunResult) -> tuple[str, ...]:
         test = result.test

@@ -16,7 +16,7 @@ A possible limit is ignored only if `Risk.permits` it. Otherwise the outcome is 
 from collections.abc import Callable
 from dataclasses import dataclass
 from dataclasses import replace as changed
-from typing import Final, Literal
+from typing import Final
 
 from msgspec.structs import replace
 
@@ -24,7 +24,7 @@ from splitbrain.nemesis.fault import Effect
 from splitbrain.nemesis.injection.expected_exits import follows_time_skip
 from splitbrain.nemesis.plan import Aim, Move
 from splitbrain.nemesis.search_tuning import MIN_CONTROL_OPERATIONS, OTHER_SEEDS
-from splitbrain.reports.model import setup_codes
+from splitbrain.reports.model import reason_codes
 from splitbrain.reports.model.failure import (
     Failure,
     failure_of,
@@ -33,7 +33,7 @@ from splitbrain.reports.model.failure import (
     has_same_failure,
     inner_failures,
 )
-from splitbrain.reports.model.pass_rule import blocks_pass
+from splitbrain.reports.model.pass_rule import permits_pass
 from splitbrain.reports.model.record import Crash
 from splitbrain.systems.large_values import OPTION
 
@@ -68,47 +68,49 @@ class Risk:
 
 @dataclass(frozen=True)
 class RiskAssessment:
-    """`witness` is the run that demonstrates the outcome. `without_move` is a rerun without the risky move."""
+    """What the control runs show. `witness` demonstrates it, and `without_move` is a rerun without the risky move."""
 
-    outcome: Literal["failure", "excused", "unknown"]
     witness: RunResult
     without_move: RunResult
+    is_limit: bool = False
+    """Whether a limit may explain the failure."""
+    is_permitted: bool | None = None
 
 
 def assess_risk(result: RunResult, risk: Risk, run: Run) -> RiskAssessment:
-    """Classify a failure after a risky move, using control runs."""
+    """Make the control runs for a failure after a risky move."""
     failure = failure_of(result)
     assert failure is not None
 
     # 1. Without the move.
     without_move = run(risk.without(result.test))
     if has_same_failure(result, without_move):
-        return RiskAssessment("failure", without_move, without_move)
+        return RiskAssessment(without_move, without_move)
 
     # 2. No limit can apply.
     if risk.permits(result) is False:
-        return RiskAssessment("failure", result, without_move)
+        return RiskAssessment(result, without_move)
 
     # 3. With only the move.
     move_alone = run(risk.alone(result))
     failures_alone = _all_failures(move_alone)
     is_permitted_alone = risk.permits(move_alone)
     if is_permitted_alone is False:
-        return RiskAssessment("failure", move_alone, without_move)
+        return RiskAssessment(move_alone, without_move)
     if any(map(failure.is_related, failures_alone)):
-        return RiskAssessment("excused" if is_permitted_alone else "unknown", move_alone, without_move)
+        return RiskAssessment(move_alone, without_move, is_limit=True, is_permitted=is_permitted_alone)
 
     # 4. The move alone is harmless, and no limit fits this failure.
     if not failures_alone and not risk.may_be_limit(result, move_alone, run):
-        return RiskAssessment("failure", result, without_move)
+        return RiskAssessment(result, without_move)
 
     # 5. The run without the move may have passed by chance.
     for _ in range(OTHER_SEEDS):
-        if not blocks_pass(without_move.record):
+        if permits_pass(without_move.record):
             without_move = run(replace(without_move.test, seed=without_move.test.seed + 1))
     if has_same_failure(result, without_move):
-        return RiskAssessment("failure", without_move, without_move)
-    return RiskAssessment("excused" if is_permitted_alone and risk.permits(result) else "unknown", result, without_move)
+        return RiskAssessment(without_move, without_move)
+    return RiskAssessment(result, without_move, is_limit=True, is_permitted=is_permitted_alone and risk.permits(result))
 
 
 def faults_before_failure(result: RunResult) -> list[Effect]:
@@ -134,7 +136,7 @@ def with_aim(test: Test, **changes: object) -> Test:
 def _all_failures(control: RunResult) -> list[Failure]:
     """Return a control run's failures, including those that it did not count because they followed a time skip."""
     crashes = [replace(crash, excuse="") for crash in control.record.crashes if crash.excuse == "idle"]
-    if control.record.reason_code == setup_codes.SKIPPED_TIME:
+    if control.record.reason_code == reason_codes.SKIPPED_TIME:
         control = changed(control, record=replace(control.record, grade="invalid"))
     return [*failures_of(control), *inner_failures(crashes, ())]
 
@@ -193,7 +195,7 @@ def _only_moves(test: Test, moves: tuple[Move, ...]) -> Test:
 SKIPPED_TIME: Final = Risk(
     name="idle",
     label="skipped time",
-    code=setup_codes.SKIPPED_TIME,
+    code=reason_codes.SKIPPED_TIME,
     limit="the declared expiry allows that",
     advice=lambda test: ExpiryDeclarations.of(test).advice(),
     permits=lambda result: ExpiryDeclarations.of(result.test).permits(_all_failures(result)),
@@ -231,7 +233,7 @@ def _may_be_too_large(result: RunResult, alone: RunResult, run: Run) -> bool:
 LARGE_VALUES: Final = Risk(
     name="large values",
     label="large values",
-    code=setup_codes.LARGE_VALUES,
+    code=reason_codes.LARGE_VALUES,
     limit="the server or its adapter refuses them",
     advice=lambda _: (
         f"pass `-o {OPTION}=small` if the system need not store them, or `-o {OPTION}=large` to examine the failure"

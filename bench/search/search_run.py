@@ -20,9 +20,10 @@ from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.handlers import HandlerCoverage
 from splitbrain.reports.metrics.search_cost import SearchCost
 from splitbrain.reports.model.failure import CONTROL_PENDING_WARNING, IGNORED_PREFIX, underlying_failure
-from splitbrain.reports.model.pass_rule import as_unconfirmed, blocks_pass
+from splitbrain.reports.model.pass_rule import permits_pass
 from splitbrain.systems.stores.exchange import abbreviated
 
+from ..checking.decision import Explanation, Observed, decide
 from ..definition.test import Test, run_id
 from ..investigation import Investigation, NotSaved
 from ..run import RunResult, store
@@ -43,7 +44,7 @@ MAX_QUOTED_LINES: Final = 2
 """The later lines of a startup error have advice for a wrong declaration."""
 
 
-class Observed(NamedTuple):
+class Witness(NamedTuple):
     """A failure that a setting of the search caused, and its command. One that ended the startup has no name."""
 
     sentence: str
@@ -51,7 +52,7 @@ class Observed(NamedTuple):
     name: str = ""
 
     @classmethod
-    def at_startup(cls, error: Exception, test: Test) -> "Observed":
+    def at_startup(cls, error: Exception, test: Test) -> "Witness":
         lines = (
             truncate_text(abbreviated(line.strip()), MAX_QUOTED_CHARS)
             for line in str(error).splitlines()[:MAX_QUOTED_LINES]
@@ -154,30 +155,29 @@ class SearchRun(ABC):
 
     def _conclude(self, result: RunResult, *warnings: str) -> None:
         """Set the result of `execute`. An unconfirmed failure replaces any run that would let the command pass."""
-        if self.unconfirmed and not blocks_pass(result.record):
+        if self.unconfirmed and permits_pass(result.record):
             result = changed(self.unconfirmed.pop(0), interrupted=result.was_stopped)
         self._set_result(result, *warnings)
 
-    def _add_unconfirmed(self, result: RunResult, observed: Observed, code: str, setting: str, advice: str) -> None:
-        """Record that the `observed` failure needs this setting, and give the result that as its verdict."""
-        sentence = f"the run fails only with {setting}: {observed.sentence}; {advice}"
-        record = as_unconfirmed(result.record, code, sentence, observed.name)
-        record = replace(record, command=observed.command, doubts=("risky-move",))
-        self.unconfirmed.append(changed(result, record=record))
+    def _decide_limit(self, result: RunResult, witness: Witness, limit: Explanation) -> None:
+        """Decide on a failure that needs a setting of the search. If unconfirmed, it is the result's verdict."""
+        decision = decide([Observed(witness.sentence, witness.name, explanations=(limit,))])
+        if decision.grade == "valid":
+            remark = f"{IGNORED_PREFIX}{witness.sentence}. {limit.remark}. Run again: {witness.command}"
+            self._notes.append(remark)
+            self._ignored.append(remark)
+        else:
+            record = replace(decision.applied_to(result.record), command=witness.command, doubts=("risky-move",))
+            self.unconfirmed.append(changed(result, record=record))
 
-    def _observed_in(self, result: RunResult, witness: RunResult) -> Observed:
-        """Describe the result's failure, and save the run that shows it best."""
+    def _witness(self, result: RunResult, control: RunResult) -> Witness:
+        """Describe the result's failure, and save the control run that shows it best."""
         failure = underlying_failure(result)
         assert failure is not None
-        witness = changed(witness, record=replace(witness.record, doubts=("risky-move",)))
-        return Observed(
-            truncate_text(result.record.sentence, MAX_QUOTED_CHARS), self._save_control(witness), failure.name
+        control = changed(control, record=replace(control.record, doubts=("risky-move",)))
+        return Witness(
+            truncate_text(result.record.sentence, MAX_QUOTED_CHARS), self._save_control(control), failure.name
         )
-
-    def _ignore(self, explanation: str) -> None:
-        """Tell the user why a failure does not count."""
-        self._notes.append(IGNORED_PREFIX + explanation)
-        self._ignored.append(IGNORED_PREFIX + explanation)
 
     def _replace_result(self, result: RunResult) -> None:
         """Adopt the result as it is, and delete the directory of the previous one."""

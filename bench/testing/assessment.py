@@ -12,10 +12,10 @@ from typing import Final, Literal
 
 from splitbrain.checkers.models.values import on_key
 from splitbrain.reports.model.failure import Failure, failure_of
-from splitbrain.reports.model.pass_rule import as_unconfirmed, blocks_pass
-from splitbrain.reports.model.setup_codes import PARTIAL_WORKLOAD
+from splitbrain.reports.model.pass_rule import permits_pass
+from splitbrain.reports.model.reason_codes import PARTIAL_WORKLOAD
 
-from ..checking.inconclusive import UNTESTED_FAULT_CODES
+from ..checking.decision import Explanation, Observed, decide
 from ..definition.test import Test
 from ..investigation import Investigation
 from ..run import RunResult, run
@@ -23,7 +23,6 @@ from ..runner.plan_kind import strategy_name
 from ..search.strategies import STRATEGIES
 from ..secondary_failures import may_lack_requests
 from ..verdict_guard import VerdictGuard
-from .seeds import UNTESTED_GRADES
 from .unserved_requests import further_chances, unserved_requests
 from .variants import lost_sites, retargeted_runs, variants
 
@@ -50,7 +49,7 @@ class Assessment:
 
 def assess(result: RunResult, is_guarded: Callable[[Failure], bool] | None = None) -> Assessment:
     """Assess a test's run. For a regression test, `is_guarded` recognizes the failure that it guards against."""
-    if blocks_pass(result.record) or not result.record.is_complete:
+    if not permits_pass(result.record):
         return Assessment("failed", result)
 
     lost = lost_sites(result)
@@ -59,7 +58,7 @@ def assess(result: RunResult, is_guarded: Callable[[Failure], bool] | None = Non
 
     passed: list[RunResult] = []
     for variant in _variant_runs(result, is_regression_test=is_guarded is not None):
-        if blocks_pass(variant.record) or variant.grade == "interrupted":
+        if not permits_pass(variant.record):
             return Assessment("failed", _with_doubt(variant, is_guarded), variants=passed)
         passed.append(variant)
 
@@ -67,7 +66,7 @@ def assess(result: RunResult, is_guarded: Callable[[Failure], bool] | None = Non
     if problem := _why_untested([result, *passed], lost_trigger):
         reason = f"this test no longer tests anything, because {problem}: {SEARCH_AGAIN}"
         return Assessment("inconclusive", result, reason, passed)
-    if result.record.reason_code in UNTESTED_FAULT_CODES and any(variant.grade == "valid" for variant in passed):
+    if permits_pass(result.record, "series") and any(variant.grade == "valid" for variant in passed):
         return Assessment("passed", result, variants=passed, lost_trigger=lost_trigger)
     return replace(_by_verdict(result), variants=passed, lost_trigger=lost_trigger)
 
@@ -95,11 +94,11 @@ def _variant_runs(result: RunResult, *, is_regression_test: bool) -> Iterator[Ru
 
 def _by_verdict(result: RunResult) -> Assessment:
     """Assess a complete run without a failure."""
-    has_few_requests = bool(result.test.requests) and result.grade in (*UNTESTED_GRADES, "unknown")
+    has_few_requests = bool(result.test.requests) and permits_pass(result.record, "shrunk test")
     is_left_to_variants = result.grade == "inert" and result.plan.stalls and lost_sites(result)
     if result.grade == "valid" or has_few_requests or is_left_to_variants:
         return Assessment("passed", result)
-    if result.grade in UNTESTED_GRADES and _has_success(result):
+    if result.grade != "unknown" and _has_success(result):
         return Assessment("inconclusive", result, "; ".join((result.record.sentence, *result.record.ignored)))
     return Assessment("failed", result)
 
@@ -113,7 +112,8 @@ def _with_doubt(variant: RunResult, is_guarded: Callable[[Failure], bool] | None
         f"a variant of this test failed: {variant.record.sentence}; if the requests that shrinking removed "
         "explain this, remove `kept_for` from its regression test to run no variants"
     )
-    return replace(variant, record=as_unconfirmed(variant.record, PARTIAL_WORKLOAD, sentence, failure.name))
+    observed = Observed(variant.record.sentence, failure.name, explanations=(Explanation(PARTIAL_WORKLOAD, sentence),))
+    return replace(variant, record=decide([observed]).applied_to(variant.record))
 
 
 def _why_untested(results: Sequence[RunResult], lost_trigger: str) -> str:

@@ -12,8 +12,6 @@ F = TypeVar("F", bound=Callable[..., object])
 
 SEEDS: Final = "_splitbrain_seeds"
 """The function attribute that holds a test's seeds."""
-UNTESTED_GRADES: Final = ("vacuous", "inert")
-"""The verdicts of runs that tested too little."""
 NOTE: Final = "Splitbrain note: "
 """The start of a line that `verify` prints about a test that passes. The plug-in shows it although it was captured."""
 CAVEAT: Final = "Splitbrain caveat "

@@ -34,7 +34,7 @@ from splitbrain.bench.time_budget import TimeBudget
 from splitbrain.nemesis.selection import PLANNER
 from splitbrain.reports.metrics.search_cost import SearchCost
 from splitbrain.reports.model.failure import FailureKind, failures_of
-from splitbrain.reports.model.pass_rule import blocks_pass
+from splitbrain.reports.model.pass_rule import permits_pass
 
 SEEDS_PER_SEARCH = 100_000
 SHRINK_SECONDS = 10
@@ -165,7 +165,7 @@ def correct(systems: tuple[str, ...], limit: float, seed: int) -> None:
             verdicts[result.grade] += 1
             strategies[strategy] += 1
             strategies["dense steps"] += dense_steps
-            if blocks_pass(result.record):
+            if not permits_pass(result.record):
                 has_failed = True
                 click.echo(f"{system}, seed {result.test.seed} ({strategy}): {result.record.sentence}")
                 click.echo(f"    {result.test!r}")

@@ -1,7 +1,7 @@
 """Decides whether a fault explains a server's exit. Only a disk stall or a fault beyond the fault model can.
 
 For example, a server may exit when its disk is full, but not because of a partition that it claims to tolerate. An
-explained exit does not end the run, and bench/checking/undeclared_limits.py decides whether it may pass.
+explained exit does not end the run, and bench/checking/decision.py decides whether it may pass.
 A *time skip* (the fault type `idle`) advances all clocks.
 """
 

@@ -26,11 +26,12 @@ from splitbrain.histories.operation import Operation
 from ..formatting.normalize import normalize_message
 from . import legacy
 from .origin import CRASH, LIVENESS, Origin
-from .record import Crash, Finding, RunRecord
-from .setup_codes import SETUP_CODES
+from .pass_rule import permits_pass
+from .record import Crash, Finding, Liveness, RunRecord
 from .suspects import named_operations
 
 FailureKind = Literal["answer", "crash", "invariant", "check", "liveness"]
+FailureSource = Verdict | Crash | Finding | Liveness
 
 MISSED_WRITES: Final = (LOST, STALE, UNDECIDED)  # UNDECIDED is "stale read or lost write".
 """The names for a read that misses a write. Later reads decide between them."""
@@ -152,13 +153,23 @@ def failures_of(run: Graded) -> Iterator[Failure]:
     if record.grade not in ("invalid", "crashed"):
         return
     invalid = [verdict for verdict in run.verdicts if verdict.validity is Validity.INVALID]
-    yield from (_of_verdict(verdict, run) for verdict in sorted(invalid, key=lambda verdict: not verdict.evidence))
+    for verdict in sorted(invalid, key=lambda verdict: not verdict.evidence):
+        yield _of_verdict(verdict, run.history, record.ended_at)
     yield from inner_failures(record.crashes, record.findings)
-    liveness = record.liveness
-    if liveness.promised and not liveness.met:
-        time = record.ended_at if liveness.since is None else liveness.since
-        message = normalize_message(stored_text.first_clause(liveness.sentence))
-        yield Failure("liveness", Origin(LIVENESS, liveness.reason), LIVENESS, time, f"liveness: {message}")
+    if record.liveness.promised and not record.liveness.met:
+        yield _of_liveness(record.liveness, record.ended_at)
+
+
+def failure_from(source: FailureSource, history: History, ended_at: int) -> Failure:
+    """Identify one failure of a run that has no record yet."""
+    match source:
+        case Verdict():
+            return _of_verdict(source, history, ended_at)
+        case Crash():
+            return failure_of_crash(source)
+        case Finding():
+            return _of_finding(source)
+    return _of_liveness(source, ended_at)
 
 
 def inner_failures(crashes: Sequence[Crash], findings: Sequence[Finding]) -> Iterator[Failure]:
@@ -208,10 +219,8 @@ def cause(run: Graded) -> str:
     record = run.record
     if underlying := underlying_failure(run):
         return underlying.cause
-    if record.reason_code in SETUP_CODES:  # Their messages make no sense without the file names.
+    if record.reason_code and not permits_pass(record):  # Their messages make no sense without the file names.
         return f"{record.grade}: {record.reason_code.replace('-', ' ')}"
-    if "unclear-response" in record.doubts:  # `doubts` are codes that qualify the verdict.
-        return f"unknown: {record.reason_code.replace('-', ' ')}"
     if record.grade == "unknown" and "lost-assertions" in record.doubts:
         return f"unknown: {stored_text.first_clause(record.sentence)}"
     if record.grade == "valid":
@@ -235,7 +244,7 @@ def cause_formerly(run: Graded) -> str:
     return f"{underlying.finder}: {underlying.former_anomaly}{_operation_suffix(underlying.operation)}"
 
 
-def _of_verdict(verdict: Verdict, run: Graded) -> Failure:
+def _of_verdict(verdict: Verdict, history: History, ended_at: int) -> Failure:
     """Build the failure for an invalid verdict. Without a counterexample, use its first finding or its reason."""
     evidence: Evidence | None
     if verdict.evidence:
@@ -243,7 +252,7 @@ def _of_verdict(verdict: Verdict, run: Graded) -> Failure:
         anomaly = reason = evidence.anomaly
         operation = next((op.f for op in evidence.operations if op.index == evidence.culprit), "")
     else:
-        evidence = next(named_operations([verdict], run.history), None)
+        evidence = next(named_operations([verdict], history), None)
         findings = verdict.details.get("findings")
         first_finding = findings[0] if isinstance(findings, list) and findings else None
         anomaly = normalize_message(str(first_finding.get("anomaly", ""))) if isinstance(first_finding, dict) else ""
@@ -251,7 +260,7 @@ def _of_verdict(verdict: Verdict, run: Graded) -> Failure:
         operation = ""
 
     operations = evidence.operations if evidence else ()
-    time = max((op.completed or op.invoked for op in operations), default=run.record.ended_at)
+    time = max((op.completed or op.invoked for op in operations), default=ended_at)
     message = f"{verdict.checker}: {reason}{_operation_suffix(operation)}"
     is_short_name = "…" not in reason and len(reason.split()) <= MAX_TERM_WORDS
     if operation:  # A counterexample's anomaly, such as `stale read`, needs no checker name.
@@ -271,6 +280,12 @@ def _of_finding(finding: Finding) -> Failure:
         return Failure("check" if finding.is_check else "invariant", Origin(name), name, finding.time, name, finding)
     text = normalize_message(finding.sentence, (finding.node,))
     return Failure("invariant", Origin(name, finding.reason or text), name, finding.time, f"{name}: {text}", finding)
+
+
+def _of_liveness(liveness: Liveness, ended_at: int) -> Failure:
+    time = ended_at if liveness.since is None else liveness.since
+    message = normalize_message(stored_text.first_clause(liveness.sentence))
+    return Failure("liveness", Origin(LIVENESS, liveness.reason), LIVENESS, time, f"liveness: {message}")
 
 
 def _without_gaps(text: str) -> str:

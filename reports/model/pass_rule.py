@@ -1,17 +1,32 @@
-"""Decides whether a run keeps its command from passing.
+"""Which runs a command may tolerate although they are not valid. Whatever `TOLERATED` does not list blocks a pass."""
 
-A command may tolerate or replace a run that only tested too little. It never does so with an *unconfirmed failure*: one
-that was observed, but that a limit of a correct system could explain. Only the user can declare such a limit.
-"""
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Final, Literal, Protocol, TypeAlias
 
-from typing import Final, Protocol
+from splitbrain.compat.former_codes import reason_code_of
 
-from msgspec.structs import replace
+if TYPE_CHECKING:
+    from .record import Doubt
 
-from .record import Doubt, RunRecord
-from .setup_codes import SETUP_CODES
+Scope: TypeAlias = Literal["series", "campaign", "shrunk test"]
 
-BLOCKING_DOUBTS: Final[frozenset[Doubt]] = frozenset(("risky-move", "unclear-response"))
+TOLERATED: Final[Mapping[tuple[Scope, ...], tuple[str, ...]]] = {
+    # The system worked, but the random faults happened to test nothing.
+    ("series", "campaign", "shrunk test"): (
+        *("no-fault-effect", "no-fault-tested", "no-partition-tested", "no-operation-under-faults"),
+    ),
+    # The clients achieved too little. That is normal if a shrunk test has only one request, during a partition.
+    ("campaign", "shrunk test"): (
+        *("no-success", "operation-never-succeeded", "few-successes", "few-successes-under-faults"),
+        *("no-write", "no-write-before-recovery", "no-thread-suspended", "nothing-to-check"),
+    ),
+    # A part of the run went unchecked.
+    ("campaign",): (
+        *("stopped-serving", "partly-stopped-serving", "unread-keys", "majority-unavailable"),
+        *("checker-limit", "overloaded"),
+    ),
+}
+"""The reason codes that may be tolerated, by the scopes that do so. docs/reference/results.md shows this table."""
 
 
 class Outcome(Protocol):
@@ -22,26 +37,17 @@ class Outcome(Protocol):
     @property
     def reason_code(self) -> str: ...
     @property
-    def doubts(self) -> tuple[Doubt, ...]: ...
+    def doubts(self) -> "tuple[Doubt, ...]": ...
 
 
-def blocks_pass(run: Outcome) -> bool:
-    """Return whether the run failed, has an unconfirmed failure, or needs another setup."""
-    has_failed = run.grade in ("invalid", "crashed")
-    return has_failed or run.reason_code in SETUP_CODES or not BLOCKING_DOUBTS.isdisjoint(run.doubts)
+def permits_pass(run: Outcome, scope: Scope = "campaign") -> bool:
+    """Return whether the run is valid, or inconclusive for a reason that this scope tolerates.
+
+    A campaign tolerates the most. So the default also tells whether a run may be replaced or discarded.
+    """
+    return run.grade == "valid" or scope in scopes_of(reason_code_of(run.grade, run.reason_code, run.doubts))
 
 
-def as_unconfirmed(record: RunRecord, code: str, sentence: str, failure_name: str) -> RunRecord:
-    """Return the record as inconclusive. The `sentence` must state the failure, and the declaration that decides it."""
-    assert code in SETUP_CODES
-    return replace(
-        record,
-        grade="unknown",
-        sentence=sentence,
-        objection=("unknown", sentence),
-        reason_code=code,
-        unconfirmed_failure=failure_name,
-        caveats=(),
-        summary="",
-        notes=(),
-    )
+def scopes_of(code: str) -> tuple[Scope, ...]:
+    """Return the scopes that tolerate a reason code."""
+    return next((scopes for scopes, codes in TOLERATED.items() if code in codes), ())

@@ -25,6 +25,7 @@ Doubt = Literal[
     "unchecked",
     "lost-assertions",
     "unclear-response",
+    "checker-error",
 ]
 """A condition that qualifies a run's verdict. docs/reference/json.md describes each."""
 
@@ -175,7 +176,7 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
     server_count: int = 0
     """0 in runs that releases up to 0.7 stored."""
     reason_code: str = ""
-    """Why the run tested too little, such as `no-write`. docs/how-to/troubleshooting.md lists the codes."""
+    """Why the run is inconclusive, such as `no-write`. docs/how-to/troubleshooting.md lists the codes."""
     responses: tuple[Exchange, ...] = ()
     """For a declared store, the raw responses of the counterexample, or the response whose meaning is unclear."""
     caveats: tuple[Caveat, ...] = ()
@@ -186,7 +187,9 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
     invariants: tuple[str, ...] = ()
     """The names of the invariants that were checked and never broken."""
     unconfirmed_failure: str = ""
-    """The name of the failure that an inconclusive run observed, and that needs a declaration (pass_rule.py)."""
+    """The name of the failure that an inconclusive run observed, and that needs a declaration."""
+    traceback: tuple[str, ...] = ()
+    """The traceback of a checker or model that raised an exception, as for a `Crash`."""
 
     @property
     def is_complete(self) -> bool:

@@ -18,6 +18,7 @@ def run_lines(record: RunRecord, verdicts: Sequence[Verdict], history: History) 
     """Yield the verdict and, for a failure, its counterexample and key events."""
     yield printable(headline(record).text)
     yield from (f"  {printable(line)}" for crash in record.crashes if not crash.excuse for line in crash.traceback)
+    yield from (f"  {printable(line)}" for line in record.traceback)
     yield from (f"  {printable(line)}" for finding in record.findings for line in finding.stack)
     for verdict in verdicts:
         yield from (f"  {printable(line)}" for line in explain(verdict, history, record.started_at))

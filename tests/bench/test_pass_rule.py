@@ -9,21 +9,88 @@ from splitbrain import Request, verify
 from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.bench.campaign.grouping.tally import Tally
 from splitbrain.bench.campaign.tracking.triage import Triage
+from splitbrain.bench.checking.inconclusive import RULES
 from splitbrain.bench.cli.series import Series
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.exit_codes import INVALID, NOT_A_PASS, VALID
+from splitbrain.reports.model import reason_codes
+from splitbrain.reports.model.pass_rule import TOLERATED, permits_pass
 
 pytestmark = pytest.mark.usefixtures("in_tmp_path")
 
 
-def row(number, code):
-    grade = "inert" if code else "valid"
-    return ResultRow(number=number, system="raft", workload="kv", faults="", seed=number, grade=grade, reason_code=code)
+MANUAL = Path(__file__).parents[2] / "docs" / "how-to" / "troubleshooting.md"
+
+
+def row(number, code, **fields):
+    fields = {"grade": "inert" if code else "valid", "reason_code": code} | fields
+    return ResultRow(number=number, system="raft", workload="kv", faults="", seed=number, **fields)
 
 
 def campaign_with_known(name):
     Path("night.toml").write_text(f'known = ["{name}"]\n[[tests]]\nsystem = "{STORE}"\nmode = "simulated"\n')
     return "campaign night.toml --seeds 2 --seed 1 --keep 1"
+
+
+@pytest.mark.parametrize(
+    ("grade", "code", "doubts", "scopes"),
+    [
+        ("valid", "", (), ["series", "campaign", "shrunk test"]),
+        ("inert", "no-fault-effect", (), ["series", "campaign", "shrunk test"]),
+        ("vacuous", "no-success", (), ["campaign", "shrunk test"]),
+        ("unknown", "nothing-to-check", (), ["campaign", "shrunk test"]),
+        ("vacuous", "stopped-serving", (), ["campaign"]),
+        ("unknown", "checker-limit", (), ["campaign"]),
+        ("unknown", "checker-error", (), []),
+        ("unknown", "skipped-time", (), []),
+        *((grade, "full-moon", (), []) for grade in ("unknown", "vacuous", "inert")),
+        *((grade, "", (), []) for grade in ("invalid", "crashed", "unknown", "interrupted", "died", "brand-new")),
+        # Earlier releases stored these runs without a code.
+        ("vacuous", "", (), ["campaign", "shrunk test"]),
+        ("inert", "", (), ["campaign", "shrunk test"]),
+        ("unknown", "", ("overloaded",), ["campaign"]),
+        ("unknown", "", ("lost-assertions",), []),
+        ("invalid", "", ("overloaded",), []),
+    ],
+)
+def test_only_listed_reasons_are_tolerated(grade, code, doubts, scopes):
+    run = row(0, code, grade=grade, doubts=doubts)
+    assert [scope for scope in ("series", "campaign", "shrunk test") if permits_pass(run, scope)] == scopes
+    assert permits_pass(run) == ("campaign" in scopes)
+
+
+def test_every_reason_code_is_documented():
+    constants = (code for name, code in vars(reason_codes).items() if name.isupper() and isinstance(code, str))
+    codes = {*constants, *(code for _, code, _ in RULES), *(code for codes in TOLERATED.values() for code in codes)}
+    manual = MANUAL.read_text()
+    assert [code for code in sorted(codes) if f"`{code}`" not in manual] == []
+
+
+@pytest.mark.parametrize(
+    ("fields", "known", "exit_code"),
+    [
+        ({"reason_code": "checker-limit"}, [], VALID),
+        ({"reason_code": "full-moon"}, [], NOT_A_PASS),
+        ({"reason_code": "skipped-time"}, ["*"], VALID),
+        ({"reason_code": "checker-error", "doubts": ("checker-error",)}, ["*"], NOT_A_PASS),
+    ],
+)
+def test_one_inconclusive_run_in_a_campaign(fields, known, exit_code):
+    tally = Tally(known=known)
+    for number in range(9):
+        tally.add(row(number, ""))
+    tally.add(row(9, "", grade="unknown", **fields))
+    assert Triage(tally).exit_code == exit_code
+
+
+@pytest.mark.parametrize(
+    ("grade", "exit_code"),
+    [("timed out", NOT_A_PASS), ("died", NOT_A_PASS), ("not started", VALID), ("interrupted", VALID)],
+)
+def test_a_rerun_without_a_verdict(grade, exit_code):
+    tally = Tally()
+    tally.add_rerun(row(-1, "", grade=grade))
+    assert Triage(tally).exit_code == exit_code
 
 
 @pytest.mark.parametrize(
@@ -35,6 +102,7 @@ def campaign_with_known(name):
         (["no-fault-effect"], NOT_A_PASS),
         ([""] * 9 + ["stopped-serving"], NOT_A_PASS),
         ([""] * 9 + ["skipped-time"], NOT_A_PASS),
+        ([""] * 9 + ["full-moon"], NOT_A_PASS),
     ],
 )
 def test_a_series_tolerates_only_a_few_runs_with_untested_faults(codes, exit_code):

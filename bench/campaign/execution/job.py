@@ -396,6 +396,7 @@ def _row(job: Job, result: RunResult, sites: RunCoverage | None) -> ResultRow:
         reason_code=record.reason_code,
         ignored=record.ignored,
         unconfirmed_failure=record.unconfirmed_failure,
+        traceback=record.traceback or msgspec.UNSET,
         further_failures=_further_failures(result) or msgspec.UNSET,
         sites=sites,
         plan=None if passed else result.test.plan,

@@ -17,7 +17,7 @@ from splitbrain.reports.model.assertions import Assertion
 from splitbrain.reports.model.caveat import Caveat
 from splitbrain.reports.model.failure import Failure
 from splitbrain.reports.model.origin import Origin
-from splitbrain.reports.model.pass_rule import blocks_pass
+from splitbrain.reports.model.pass_rule import permits_pass
 from splitbrain.reports.model.record import Doubt, Grade
 from splitbrain.reports.model.run_counts import RunCounts
 
@@ -149,6 +149,7 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
     caveats: tuple[Caveat, ...] = ()  # what a passed run did not test
     reason_code: str = ""  # why the run is inconclusive, such as "no-write"
     unconfirmed_failure: str = ""  # the name of a failure that an inconclusive run observed
+    traceback: tuple[str, ...] | msgspec.UnsetType = msgspec.UNSET  # of a checker that raised an exception
     further_failures: tuple[FailureFields, ...] | msgspec.UnsetType = msgspec.UNSET
     """The other crashes and the consistency violations of a crashed run. They are not stored."""
     drawn_knobs: tuple[str, ...] | msgspec.UnsetType = msgspec.UNSET
@@ -229,9 +230,14 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
         return [text for text in self.run_warnings if text not in reported]
 
     @property
+    def is_discardable(self) -> bool:
+        """Whether a rerun need not be counted. Ctrl-C has its own exit code, and an old example may no longer start."""
+        return permits_pass(self) or self.grade in (INTERRUPTED, NOT_STARTED)
+
+    @property
     def needs_declaration(self) -> bool:
         """Whether the run is inconclusive, and blocks a pass until the user changes the test's setup."""
-        return self.grade in INCONCLUSIVE and blocks_pass(self)
+        return self.grade in INCONCLUSIVE and not permits_pass(self)
 
     @property
     def cost(self) -> tuple[bool, int, int, int]:

@@ -15,7 +15,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from splitbrain.reports.model.setup_codes import CHOSEN_SIZE
+from splitbrain.reports.model.reason_codes import CHOSEN_SIZE
 
 from ...storage.file_names import REPORT, SHRUNK_DIR, TEST
 from ...storage.run_directory import run_path

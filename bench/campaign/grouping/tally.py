@@ -23,11 +23,11 @@ from splitbrain.reports.metrics.crash_points import RunCoverage, SiteCoverage
 from splitbrain.reports.metrics.handlers import KNOB_ADVICE, HandlerCoverage
 from splitbrain.reports.metrics.search_cost import SearchTotals
 from splitbrain.reports.model.assertions import AssertionCoverage, Share
-from splitbrain.reports.model.pass_rule import blocks_pass
+from splitbrain.reports.model.pass_rule import Scope, permits_pass
 from splitbrain.reports.model.run_counts import RunCounts
 
 from ...definition.catalogue import SYSTEMS
-from ...exit_codes import INVALID, VALID
+from ...exit_codes import INVALID, VALID, worst
 from ..execution.row import INCONCLUSIVE, Arcs, ResultRow
 from .caveats import CaveatCounts
 from .signature import FailureSignature, is_known
@@ -95,8 +95,7 @@ class SignatureBucket:
     @property
     def is_inconclusive(self) -> bool:
         """Whether these runs merely tested too little. An unconfirmed failure is worse."""
-        example = self.examples[0]
-        return example.grade in INCONCLUSIVE and not blocks_pass(example)
+        return permits_pass(self.examples[0])
 
     @property
     def outcome(self) -> str:
@@ -212,7 +211,7 @@ class Tally:
         self.elapsed_seconds = max(self.elapsed_seconds, row.at)
         self._add_handlers(row)
         self.rerun_counts[{VALID: "passed", INVALID: "failed"}.get(row.exit_code, "inconclusive")] += 1
-        return self._add_to_bucket(row, is_test=False) if blocks_pass(row) else None
+        return None if row.is_discardable else self._add_to_bucket(row, is_test=False)
 
     def with_new_failure_first(self, row: ResultRow) -> ResultRow:
         """Name a run after its first failure that is not known, so that a known crash hides no other bug."""
@@ -220,6 +219,11 @@ class Tally:
             return row
         candidates = (row, *map(row.named_after, row.further_failures))
         return next((candidate for candidate in candidates if not self._is_known(candidate)), row)
+
+    def exit_code(self, scope: Scope) -> int:
+        """The worst exit code of the runs that are neither known nor tolerated. The caller limits the latter."""
+        examples = (bucket.examples[0] for bucket in self.buckets.values() if not bucket.known)
+        return worst(example.exit_code for example in examples if not permits_pass(example, scope))
 
     def runs_of(self, tests: Iterable[int]) -> int:
         """The number of runs of the tests with these positions in the plan."""
@@ -341,6 +345,8 @@ class Tally:
             self._handlers[row.system] = row.handlers | self._handlers.get(row.system, HandlerCoverage())
 
     def _is_known(self, row: ResultRow) -> bool:
+        if "checker-error" in row.doubts:  # The run was not checked, so it may have any other failure.
+            return False
         systems = row.system, self._names.get(row.system, row.system)
         names = (row.name, row.unconfirmed_failure) if row.unconfirmed_failure else (row.name,)
         return any(is_known(FailureSignature.of(row), name, systems, self._known) for name in names)

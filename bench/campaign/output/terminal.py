@@ -357,6 +357,7 @@ def _brief_group_lines(group: FailureGroup, label: str) -> Iterator[Line]:
     yield Line(prefix + text, "dim" if group.known else TONES.get(example.row.grade, "unsure"))
     if not group.failed or example.report is None:
         yield Line(f"{indent}{example.row.seed_label}: {sanitize_text(example.sentence, 1_000)}")
+    yield from (Line(f"{indent}  {sanitize_text(line, 1_000)}") for line in example.row.traceback or ())
     if example.location:
         yield Line(f"{indent}location: {sanitize_text(example.location, 1_000)}")
     command = example.command if example.report is None else replay_command(example.report.parent, "show")
@@ -376,6 +377,7 @@ def _verbose_group_lines(group: FailureGroup, label: str) -> Iterator[Line]:
     if example.sentence:
         shrunk = ", shrunk" if example.is_shrunk else ""
         yield Line(f"  {example.row.seed_label}{shrunk}: {sanitize_text(example.sentence, 1_000)}")
+    yield from (Line(f"    {sanitize_text(line, 1_000)}") for line in example.row.traceback or ())
     if example.location:
         yield Line(f"  location: {sanitize_text(example.location, 1_000)}")
     if example.required_fault_types is not None:

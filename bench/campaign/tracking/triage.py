@@ -59,14 +59,9 @@ class Triage:
     @property
     def exit_code(self) -> int:
         """The exit code, assuming no interruption. Inconclusive runs affect it only through `inconclusive_reason`."""
-        # A bucket has the runs with one failure signature. It is `known` if the campaign file lists it.
-        buckets = (bucket for bucket in self.tally.buckets.values() if not (bucket.known or bucket.is_inconclusive))
-        codes = [bucket.examples[0].exit_code for bucket in buckets]
         if self.failure_db.is_failing:  # This includes unresolved failures that did not recur.
-            codes.append(INVALID)
-        elif self.inconclusive_reason:
-            codes.append(NOT_A_PASS)
-        return worst([*codes, VALID])
+            return INVALID
+        return worst([self.tally.exit_code("campaign"), NOT_A_PASS if self.inconclusive_reason else VALID])
 
     @property
     def caveat(self) -> str:

@@ -149,15 +149,6 @@ class AdminCalls:
             reason = last_outcomes.get(name) or effect.downgraded
             yield Caveat("admin-never-succeeded", f"admin {name} never succeeded: {reason}", coverage_name(effect))
 
-    def inconclusive_reason(self) -> tuple[Literal["inert"], str] | None:
-        """A regression test needs each of its operations. Only a refusal shows that one did not run at all."""
-        if self._backend.config.test.requests:
-            attempted = {call.operation for call in self._calls if not call.is_refused}
-            for call in self._calls:
-                if call.operation not in attempted:
-                    return "inert", f"admin {call.operation} was always {call.outcome}: fix it, or remove this fault"
-        return None
-
     def close(self) -> None:
         self._stops_retrying = True
 

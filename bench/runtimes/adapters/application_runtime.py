@@ -23,6 +23,7 @@ from splitbrain.nemesis.family import REQUESTS
 from splitbrain.nemesis.fault import Fault
 from splitbrain.nemesis.injection.application_injector import ApplicationInjector
 from splitbrain.nemesis.selection import limit
+from splitbrain.reports.model.reason_codes import InconclusiveReason
 from splitbrain.reports.model.record import Finding
 from splitbrain.support.units import SECOND
 from splitbrain.systems.database import Check
@@ -168,7 +169,7 @@ class ApplicationRuntime(AdapterRuntime):
         if skipped:
             message = f"{', '.join(skipped)} did not run, because {reason}"
             if len(skipped) == len(checks):
-                self._final_checks.inconclusive_reason = "unknown", message
+                self._final_checks.inconclusive_reason = InconclusiveReason(message, "nothing-to-check")
             else:
                 self._notes.append(message)
         self._clock.sleep(SETTLE_SECONDS)

@@ -4,7 +4,8 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing
 from dataclasses import replace
 
-from splitbrain.reports.model.record import Finding, Grade
+from splitbrain.reports.model.reason_codes import InconclusiveReason
+from splitbrain.reports.model.record import Finding
 from splitbrain.support.units import SECOND
 from splitbrain.systems.database import Check, Site
 
@@ -23,8 +24,8 @@ class FinalChecks:
 
     def __init__(self, backend: Backend, servers: Mapping[str, Server]) -> None:
         self.result = CheckResults()
-        self.inconclusive_reason: tuple[Grade, str] | None = None
-        """The verdict and its reason if a check could not finish, which keeps the run from passing."""
+        self.inconclusive_reason: InconclusiveReason | None = None
+        """Is set if a check could not finish, which keeps the run from passing."""
         self._backend = backend
         self._servers = servers
         self._clock = backend.clock
@@ -52,7 +53,7 @@ class FinalChecks:
     def conclude(self) -> tuple[Finding, ...]:
         """Return the violation that `run` found, if any. Set `inconclusive_reason` if a check could not finish."""
         if self.result.problem:
-            self.inconclusive_reason = "unknown", self.result.problem
+            self.inconclusive_reason = InconclusiveReason(self.result.problem)
         return (self.result.finding,) if self.result.finding else ()
 
     def check_convergence(self, keys: Sequence[str]) -> tuple[Finding, ...]:
@@ -70,7 +71,8 @@ class FinalChecks:
             with closing(self._backend.caller(sites[0].name)) as call:
                 sentence = call(adapter_calls.differences, sites)
         except Exception as error:  # The history is complete, and must still be checked.
-            self.inconclusive_reason = "unknown", f"the check `differences` did not finish: {describe_exception(error)}"
+            problem = f"the check `differences` did not finish: {describe_exception(error)}"
+            self.inconclusive_reason = InconclusiveReason(problem)
             return ()
         finding = Finding(monitor="convergence", sentence=sentence, node=sites[0].name, time=self._clock.now)
         return (finding,) if sentence else ()

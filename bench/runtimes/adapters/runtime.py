@@ -349,7 +349,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         record = RuntimeRecord(
             effects=self.effects,
             facts=self._facts,
-            inconclusive_reason=self._final_checks.inconclusive_reason or self._admin.inconclusive_reason(),
+            inconclusive_reason=self._final_checks.inconclusive_reason,
             remark=f"checks passed: {', '.join(checked.passed)}" if checked.passed else "",
             warnings=self._warnings(),
             caveats=tuple(self._admin.caveats(self._injector.effects.values())),

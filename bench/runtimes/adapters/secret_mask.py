@@ -66,9 +66,6 @@ class SecretMask:
         """Also drop the data files with a secret from the run's inputs, which keeps them out of bundles."""
         if not self._secrets:
             return record
-        if record.inconclusive_reason:
-            grade, reason = record.inconclusive_reason
-            record = replace(record, inconclusive_reason=(grade, self.apply(reason)))
         files_read = partial(self._without_secret_files, record.trace.files_read())
         return self.apply(replace(record, trace=replace(record.trace, files_read=files_read)))
 

@@ -18,6 +18,7 @@ from msgspec.structs import replace
 
 from splitbrain.reports.formatting.text import truncate_text
 from splitbrain.reports.model.assertions import MAY_BE_LOST, Assertion, AssertionKind, run_sentence
+from splitbrain.reports.model.reason_codes import InconclusiveReason
 from splitbrain.reports.model.record import Finding
 from splitbrain.reports.model.server_record import LogLine
 
@@ -101,7 +102,7 @@ class Collector:
         findings = self._sorted_findings()
         events = sorted(chain(*self._events.values(), self.protocol.events()), key=lambda each: each.time)
         if problem := self._problem or self._unflushed():
-            record = replace(record, inconclusive_reason=("unknown", problem), doubts=("lost-assertions",))
+            record = replace(record, inconclusive_reason=InconclusiveReason(problem), doubts=("lost-assertions",))
         return replace(
             record,
             assertions=assertions,

@@ -27,7 +27,7 @@ from splitbrain.nemesis.cluster.state import PRIMARY_ROLES, ClusterState
 from splitbrain.nemesis.effects import new_effect
 from splitbrain.nemesis.fault import Effect, Fault, Trigger, TriggerEvent, Unit
 from splitbrain.nemesis.injection.targets import resolve
-from splitbrain.reports.model.record import Grade
+from splitbrain.reports.model.reason_codes import InconclusiveReason
 from splitbrain.support.units import SECOND
 from splitbrain.systems.cluster import RunningCluster
 from splitbrain.systems.random_streams import stream
@@ -119,11 +119,12 @@ class CommandInjector:
         return not any(thread.is_alive() for thread in self._threads)
 
     @property
-    def inconclusive_reason(self) -> tuple[Grade, str] | None:
-        """The verdict and its reason if the run cannot pass regardless of its history."""
+    def inconclusive_reason(self) -> InconclusiveReason | None:
+        """Why the run cannot pass regardless of its history."""
         if self._failures:
-            return "unknown", self._failures[0]
-        return next((("inert", message) for message, had_effect in self._effective.items() if not had_effect), None)
+            return InconclusiveReason(self._failures[0])
+        ineffective = (message for message, had_effect in self._effective.items() if not had_effect)
+        return next((InconclusiveReason(message, "no-fault-effect", "inert") for message in ineffective), None)
 
     @property
     def restart_warnings(self) -> list[str]:

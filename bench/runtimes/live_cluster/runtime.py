@@ -24,7 +24,8 @@ from splitbrain.histories.operation import Outcome
 from splitbrain.nemesis.fault import Unit
 from splitbrain.reports.formatting.text import printable
 from splitbrain.reports.model.caveat import Caveat
-from splitbrain.reports.model.record import Finding, Grade
+from splitbrain.reports.model.reason_codes import InconclusiveReason
+from splitbrain.reports.model.record import Finding
 from splitbrain.support.interrupts import INTERRUPTS
 from splitbrain.support.units import SECOND
 from splitbrain.systems.cluster import Address
@@ -106,7 +107,7 @@ class LiveClusterRuntime(BaseRuntime[CommandInjector]):
         self._keys: set[str] = set()
         self._healing = self._is_data_removed = self._has_leftover_faults = False
         self._reconnected_at = self._end_time = 0
-        self._comparison_failure: tuple[Grade, str] | None = None
+        self._comparison_failure: InconclusiveReason | None = None
 
     def __enter__(self) -> "LiveClusterRuntime":
         with ExitStack() as stack:
@@ -237,14 +238,11 @@ class LiveClusterRuntime(BaseRuntime[CommandInjector]):
             ),
         )
 
-    def _inconclusive_reason(self) -> tuple[Grade, str] | None:
-        verdict_and_reason = self._injector.inconclusive_reason or self._comparison_failure
+    def _inconclusive_reason(self) -> InconclusiveReason | None:
+        reason = self._comparison_failure or self._injector.inconclusive_reason
         if not self._has_leftover_faults:
-            return verdict_and_reason
-        if verdict_and_reason is None:
-            return "unknown", UNRESTORED
-        _, reason = verdict_and_reason
-        return "unknown", f"{reason}; {UNRESTORED}"
+            return reason
+        return InconclusiveReason(f"{reason.sentence}; {UNRESTORED}" if reason else UNRESTORED)
 
     def _facts(self) -> tuple[tuple[str, str], ...]:
         facts = [("data", f"{self._data_description}, {'removed' if self._is_data_removed else 'may still be there'}")]
@@ -278,7 +276,9 @@ class LiveClusterRuntime(BaseRuntime[CommandInjector]):
         try:
             sentence = self._client.differences([replace(site, timeout=DATA_TIMEOUT_SECONDS) for site in self._sites])
         except Exception as error:  # The history is complete, and must still be checked.
-            self._comparison_failure = "unknown", f"the servers' data could not be compared: {reason_of(error)}"
+            self._comparison_failure = InconclusiveReason(
+                f"the servers' data could not be compared: {reason_of(error)}"
+            )
             return ()
         found = Finding(monitor="convergence", sentence=sentence, node=self._sites[0].name, time=self.now)
         return (found,) if sentence else ()

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 from splitbrain.reports.formatting.text import truncate_text
 from splitbrain.reports.metrics.search_cost import SearchCost
 from splitbrain.reports.model.failure import failure_of
-from splitbrain.reports.model.pass_rule import blocks_pass
+from splitbrain.reports.model.pass_rule import permits_pass
 
 from ...run import RunResult
 from ...shrinking.churn_passes import completed_scene_count
@@ -57,7 +57,7 @@ def has_tested_little(result: RunResult) -> bool:
     healed_at = result.record.healed_at
     if result.grade not in ("vacuous", "inert") or healed_at is None:
         return False
-    if blocks_pass(result.record):  # A run with other faults could pass, and hide the problem.
+    if not permits_pass(result.record):  # A run with other faults could pass, and hide the problem.
         return False
     after_faults = [op for op in result.history.operations if op.invoked >= healed_at]
     # Recovered: each operation type that was tried after the faults had an attempt without an error.

@@ -10,13 +10,14 @@ from msgspec.structs import replace
 
 from splitbrain.errors import ContractError, UsageError
 from splitbrain.reports.model.failure import failure_of
-from splitbrain.reports.model.pass_rule import blocks_pass
+from splitbrain.reports.model.pass_rule import permits_pass
 
+from ...checking.decision import Explanation
 from ...definition.test import Test
 from ...run import RunResult
 from ..refusals import refuses_to_start, refuses_warm_up
 from ..risky_settings import LARGE_VALUES, RISKS, SKIPPED_TIME, Risk, aim_of, assess_risk
-from ..search_run import Observed, SearchRun
+from ..search_run import SearchRun, Witness
 from .localization import family_of_last_move, localize_crash_point
 
 
@@ -59,9 +60,9 @@ class CrashPointRun(SearchRun):
         except (ContractError, UsageError) as error:  # Both come before any fault.
             result = self._run(LARGE_VALUES.without(test))
             is_refusal = refuses_to_start(error) or refuses_warm_up(error)
-            self._abandon(LARGE_VALUES, result, Observed.at_startup(error, test), is_permitted=is_refusal)
+            self._abandon(LARGE_VALUES, result, Witness.at_startup(error, test), is_permitted=is_refusal or None)
             return result
-        if result.grade in ("valid", "interrupted") or blocks_pass(result.record):
+        if result.grade == "valid" or not permits_pass(result.record):
             return result
         self._avoid(LARGE_VALUES.name)
         self._notes.append("a run with large values was inconclusive, so the search continues with small values")
@@ -71,19 +72,14 @@ class CrashPointRun(SearchRun):
         """Return a run that shows the failure if it counts. Otherwise return a run without the move, which may fail."""
         self._set_provisional_result(result)
         assessment = assess_risk(result, risk, self._investigation.control)
-        if assessment.outcome == "failure":
+        if not assessment.is_limit:
             self._investigation.record(assessment.without_move)
             return assessment.witness
-        observed = self._observed_in(result, assessment.witness)
-        self._abandon(risk, result, observed, is_permitted=assessment.outcome == "excused")
+        self._abandon(risk, result, self._witness(result, assessment.witness), is_permitted=assessment.is_permitted)
         return assessment.without_move
 
-    def _abandon(self, risk: Risk, result: RunResult, observed: Observed, *, is_permitted: bool) -> None:
+    def _abandon(self, risk: Risk, result: RunResult, witness: Witness, *, is_permitted: bool | None) -> None:
         self._avoid(risk.name)
-        if is_permitted:
-            self._ignore(
-                f"{observed.sentence}. This happens only with {risk.label}, and {risk.limit}. "
-                f"The search continues without {risk.label}. Run again: {observed.command}"
-            )
-        else:
-            self._add_unconfirmed(result, observed, risk.code, risk.label, risk.advice(result.test))
+        question = f"the run fails only with {risk.label}: {witness.sentence}; {risk.advice(result.test)}"
+        remark = f"This happens only with {risk.label}, and {risk.limit}. The search continues without {risk.label}"
+        self._decide_limit(result, witness, Explanation(risk.code, question, remark, is_permitted))

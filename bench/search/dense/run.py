@@ -3,25 +3,22 @@
 That run repeats the first failing walk. If all walks pass, it has the seed's random faults.
 """
 
-from dataclasses import replace as changed
-
 from msgspec.structs import replace
 
 from splitbrain.errors import ContractError
 from splitbrain.nemesis import search_tuning
 from splitbrain.reports.formatting.text import truncate_text
 from splitbrain.reports.metrics.handlers import HandlerCoverage
-from splitbrain.reports.model.pass_rule import as_unconfirmed
-from splitbrain.reports.model.setup_codes import UNREPRODUCED_WALK
+from splitbrain.reports.model.reason_codes import UNREPRODUCED_WALK
 from splitbrain.systems.random_streams import derive
 
+from ...checking.decision import Explanation
 from ...definition.test import Test
 from ...dense.planning import walks_of
 from ...dense.simulation import Symptom, simulate_until_failure
-from ...run import RunResult
 from ..knob_choice import draw_knobs, open_knobs, with_knobs, without_knobs
 from ..resized_run import ResizedRun
-from ..search_run import MAX_QUOTED_CHARS
+from ..search_run import MAX_QUOTED_CHARS, Witness
 
 
 class DenseRun(ResizedRun):
@@ -30,7 +27,13 @@ class DenseRun(ResizedRun):
         result = self._record_coverage(self._first_run(test))
         self.effort = replace(self.effort, work=self.effort.work + search_tuning.WORK_OF_STEP * self.effort.steps)
         if symptom is not None and not result.found_by and not result.was_stopped:
-            self._set_result(_as_unreproduced(result, symptom.sentence))
+            question = (
+                f"a dense walk failed, but its rerun did not: {truncate_text(symptom.sentence, MAX_QUOTED_CHARS)}; "
+                "unless the nodes are nondeterministic, report this as a bug in Splitbrain"
+            )
+            witness = Witness(symptom.sentence, result.record.command, "failed walk")
+            self._decide_limit(result, witness, Explanation(UNREPRODUCED_WALK, question))
+            self._set_result(self.unconfirmed.pop())
         else:
             self._decide(result)
 
@@ -55,12 +58,3 @@ class DenseRun(ResizedRun):
                 return result.as_test(), result.symptom
         self.knobs = knobs_of_run
         return test, None
-
-
-def _as_unreproduced(result: RunResult, symptom: str) -> RunResult:
-    sentence = (
-        f"a dense walk failed, but its rerun did not: {truncate_text(symptom, MAX_QUOTED_CHARS)}; "
-        "unless the nodes are nondeterministic, report this as a bug in Splitbrain"
-    )
-    record = as_unconfirmed(result.record, UNREPRODUCED_WALK, sentence, "failed walk")
-    return changed(result, record=replace(record, doubts=("risky-move",)))  # A rerun must not replace this result.

@@ -2,7 +2,8 @@
 
 import pytest
 
-from splitbrain.bench.checking.grades import RuntimeFindings, grade_history, grade_of
+from splitbrain.bench.checking.decision import Observed, decide
+from splitbrain.bench.checking.grades import failure_sentences, grade_of, history_reasons
 from splitbrain.bench.checking.inconclusive import ineffective_faults_reason
 from splitbrain.bench.exit_codes import exit_code_for, worst
 from splitbrain.checkers.verdict import Validity, Verdict
@@ -37,16 +38,14 @@ VALID, INVALID, UNKNOWN = (verdict(validity) for validity in (Validity.VALID, Va
 
 def grade_run(history, verdicts, findings, liveness, plan, effects, healed_at=None) -> tuple[str, str]:
     objection = ineffective_faults_reason(history, plan, effects, healed_at)
-    return grade_of(
-        history,
-        verdicts,
-        RuntimeFindings(findings, liveness, inconclusive_reason=objection and objection.grade_and_reason),
-    )
+    observed = [Observed(sentence) for _, sentence in failure_sentences(verdicts, (), findings, liveness)]
+    decision = decide(observed, [*history_reasons(history, verdicts), *filter(None, [objection])])
+    return decision.grade, decision.sentence
 
 
 def test_a_valid_run() -> None:
-    assert grade_run(OK, [VALID], [], LIVE, PLAN, HIT) == ("valid", "it is valid")
-    assert grade_run(OK, [VALID], [], LIVE, (), ()) == ("valid", "it is valid")
+    assert grade_run(OK, [VALID], [], LIVE, PLAN, HIT) == ("valid", "")
+    assert grade_run(OK, [VALID], [], LIVE, (), ()) == ("valid", "")
 
 
 def test_a_run_in_which_nothing_succeeded_under_faults_is_inconclusive() -> None:
@@ -57,14 +56,10 @@ def test_a_run_in_which_nothing_succeeded_under_faults_is_inconclusive() -> None
     hit = (Effect(unit=0, family="kill", count=1, started=50, stopped=90),)
     grade, sentence = grade_run(history(*outcomes), [VALID], [], LIVE, PLAN, hit, healed_at=100)
     assert grade == "vacuous"
-    assert ineffective_faults_reason(history(*outcomes), PLAN, hit, 100) == (
-        grade,
-        "few-successes-under-faults",
-        sentence,
-    )
+    assert ineffective_faults_reason(history(*outcomes), PLAN, hit, 100).code == "few-successes-under-faults"
     assert "(0 of 50," in sentence
     grade, sentence = grade_run(history(*outcomes), [VALID], [], LIVE, PLAN, hit, healed_at=150)
-    assert (grade, sentence) == ("valid", "it is valid")
+    assert (grade, sentence) == ("valid", "")
 
 
 @pytest.mark.parametrize(
@@ -94,18 +89,18 @@ def test_unknown_comes_before_vacuous_and_vacuous_before_inert() -> None:
     assert grade_run(nothing, [VALID, UNKNOWN], [], LIVE, PLAN, MISSED) == ("unknown", "it is unknown")
     assert grade_run(nothing, [VALID], [], LIVE, PLAN, MISSED)[0] == "vacuous"
     assert grade_run(OK, [VALID], [], LIVE, PLAN, MISSED)[0] == "inert"
-    assert grade_history(nothing, [VALID])[0] == "vacuous"
+    assert grade_of(nothing, [VALID])[0] == "vacuous"
 
 
 def test_an_operation_type_that_fails_twenty_times_is_inconclusive() -> None:
-    assert grade_history(history("ok", "info", "info"), [VALID])[0] == "valid"
+    assert grade_of(history("ok", "info", "info"), [VALID])[0] == "valid"
     events: list[Event] = [
         Invocation(operation=0, process=0, f="write", time=0),
         Completion(operation=0, process=0, outcome="ok", time=0),
     ]
     tries = [Invocation(operation=number, process=number, f="read", time=1) for number in range(1, 21)]
-    assert grade_history(History.from_events([*events, *tries]), [VALID])[0] == "vacuous"
-    assert grade_history(History.from_events([*events, *tries[:-1]]), [VALID])[0] == "valid"
+    assert grade_of(History.from_events([*events, *tries]), [VALID])[0] == "vacuous"
+    assert grade_of(History.from_events([*events, *tries[:-1]]), [VALID])[0] == "valid"
 
 
 def test_exit_codes() -> None:

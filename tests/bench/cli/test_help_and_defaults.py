@@ -71,7 +71,7 @@ def test_an_inconclusive_run_gets_advice(cli):
 
 @pytest.mark.parametrize("grade", ["inert", "vacuous", "unknown"])
 def test_the_advice_after_a_probe_names_only_its_options(cli, grade):
-    (advice,) = advice_lines(record(grade=grade, facts=(("command", "true"),)), None)
+    (advice,) = advice_lines(record(grade=grade, reason_code="checker-limit", facts=(("command", "true"),)), None)
     assert set(re.findall(r"--[\w-]+", advice.text)) <= set(cli("probe --help", expect=0).output.split())
 
 

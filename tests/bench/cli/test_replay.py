@@ -55,7 +55,7 @@ def test_a_run_of_another_release_that_does_not_reproduce_gets_a_note(
     (stored / "test.json").write_text(json.dumps(test))
     (stored / "results.json").write_text(json.dumps(results))
 
-    assert main.run(["replay", str(stored), "--quiet"]) == 0
+    assert main.run(["replay", str(stored), "--quiet"]) == (0 if grade == "valid" else 2)
     output, notes = capsys.readouterr()
     assert (f"Splitbrain {version} recorded this run as {grade.upper()}" in notes) == has_note
     assert ("does not show that it is fixed" in output) == (grade == "invalid")

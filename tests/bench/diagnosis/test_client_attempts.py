@@ -10,7 +10,7 @@ from samples.made_runs import RunBuilder
 from traced import needs_tracer
 
 import splitbrain
-from splitbrain.bench.checking.responses.record import with_responses
+from splitbrain.bench.checking.responses.record import responses_in_counterexamples
 from splitbrain.reports.model.server_record import LogLine
 from splitbrain.reports.traffic.transfer import Disconnect
 from splitbrain.systems.stores.exchange import Exchange
@@ -206,7 +206,7 @@ def test_the_conclusions_and_raw_responses_concern_the_expected_value() -> None:
 
     raw = Exchange(operation=1, kind="write", key="x", server="n1", request="set x 28", text="OK", meaning="ok")
     finished = replace_data(failed.finished, summary=replace_data(failed.finished.summary, exchanges=(raw,)))
-    assert with_responses(failed.record, finished, verdicts).responses == (raw,)
+    assert responses_in_counterexamples(finished, verdicts) == (raw,)
 
 
 @needs_tracer

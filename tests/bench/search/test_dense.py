@@ -22,7 +22,7 @@ from splitbrain.bench.shrinking.shrinker import shrink
 from splitbrain.nemesis import search_tuning
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.search_cost import SearchCost
-from splitbrain.reports.model.pass_rule import blocks_pass
+from splitbrain.reports.model.pass_rule import permits_pass
 
 MORERAFT = DATA.parent / "trials/search/moreraft.py"
 BROKEN = Test("paxos", bug="ignores-votes", servers=3, fail_on="linearizable", seed=1)
@@ -96,7 +96,7 @@ def test_a_walk_that_does_not_reproduce_neither_passes_nor_fails(monkeypatch):
     row, _ = dense_job(test)
     assert (row.grade, row.reason_code, row.found_by) == ("unknown", "unreproduced-walk", ())
     assert "an imagined violation" in row.sentence
-    assert blocks_pass(row)
+    assert not permits_pass(row)
 
 
 @pytest.mark.slow
@@ -110,7 +110,7 @@ def test_walks_draw_the_knobs_that_the_user_has_not_set():
 @pytest.mark.slow
 def test_shared_state_that_only_a_walk_changes_is_reported():
     row, _ = dense_job(Test("walked_systems:sharing", seed=1))
-    assert blocks_pass(row)
+    assert not permits_pass(row)
     assert "RESTARTED was changed by a node" in row.sentence
 
 

@@ -12,7 +12,7 @@ from store_clients import site_of
 from traced import needs_namespaces, needs_tracer, require
 
 from splitbrain import ContractError, Fault, SplitbrainError, UsageError, external, run
-from splitbrain.reports.model.pass_rule import blocks_pass
+from splitbrain.reports.model.pass_rule import permits_pass
 from splitbrain.support.units import SECOND
 from splitbrain.systems.set_up_secrets import secrets_in
 from splitbrain.systems.stores.command import split_command
@@ -80,7 +80,7 @@ class TestRuns:
         interruption = Fault(unit=1, family=family, on="n1", at="2500ms", lasts=seconds * SECOND, delay=delay)
         test = {"schedule": [KILL, interruption], "time": f"{3 + seconds}s", "seed": 1}
         result = run("sealed_stores:plain", tmp_path / "run", **test)
-        assert (result.found_by or None, result.record.liveness.met, blocks_pass(result.record)) == (None, True, False)
+        assert (result.found_by or None, result.record.liveness.met, permits_pass(result.record)) == (None, True, True)
         assert (result.directory / "nodes" / "n1.log").read_text().count("/unseal") == 3
 
     def test_a_partition_does_not_separate_the_step_from_its_server(self) -> None:
@@ -92,7 +92,7 @@ class TestRuns:
     @pytest.mark.parametrize("name", ["stays_sealed", "complains"])
     def test_a_step_that_keeps_failing_is_neither_a_violation_nor_a_pass(self, name: str) -> None:
         record = run(f"sealed_stores:{name}", schedule=[KILL], time="3s", seed=1).record
-        assert (record.grade, record.reason_code, blocks_pass(record)) == ("unknown", "failed-after-start", True)
+        assert (record.grade, record.reason_code, permits_pass(record)) == ("unknown", "failed-after-start", False)
         assert record.sentence.startswith("after_start did not succeed on n1 within 3 s: Refused")
         assert record.sentence.endswith("the run's failure (liveness)" if name == "stays_sealed" else "the server")
 
@@ -120,7 +120,7 @@ class TestRuns:
     def test_an_unprivileged_server_restarts_with_its_files(self, mode: str) -> None:
         record = run("sealed_stores:unprivileged", schedule=[KILL], time="2s", rate=50, seed=1, mode=mode).record
         assert record.liveness.met
-        assert not blocks_pass(record), record.sentence
+        assert permits_pass(record), record.sentence
 
     @needs_root
     @needs_namespaces

@@ -27,9 +27,9 @@ from splitbrain.bench.storage.run_directory import Results
 from splitbrain.nemesis.fault import Effect
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.search_cost import SearchCost
+from splitbrain.reports.model.reason_codes import CHOSEN_SIZE
 from splitbrain.reports.model.record import Finding, Liveness, RunRecord, Size
 from splitbrain.reports.model.run_counts import RunCounts
-from splitbrain.reports.model.setup_codes import CHOSEN_SIZE
 from splitbrain.reports.model.trace_summary import Event, TraceSummary
 from splitbrain.reports.model.violation import Violation
 

@@ -52,8 +52,8 @@ def line(kind: str = "always", message: str = "it holds", **fields: Any) -> str:
 
 def unknown_reason(record: RuntimeRecord) -> str:
     assert record.inconclusive_reason is not None
-    assert record.inconclusive_reason[0] == "unknown"
-    return record.inconclusive_reason[1]
+    assert record.inconclusive_reason.grade == "unknown"
+    return record.inconclusive_reason.sentence
 
 
 @pytest.mark.parametrize(

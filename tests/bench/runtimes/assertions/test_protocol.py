@@ -104,4 +104,4 @@ def test_a_pass_names_the_logs_that_stayed_unread() -> None:
 
 @pytest.mark.parametrize("fact", [{"type": "vote"}, {"type": "entry", "index": 1}, leader("1")])
 def test_an_unreadable_fact_prevents_a_pass(fact: dict) -> None:
-    assert check(("n1", fact)).inconclusive_reason[0] == "unknown"
+    assert check(("n1", fact)).inconclusive_reason.grade == "unknown"

@@ -1,6 +1,11 @@
-"""The reason and caveat codes of runs that need another setup, such as testable data files or a declared limit."""
+"""Why a run is inconclusive. Runs store these codes, so do not reword them. pass_rule.py lists the tolerated ones."""
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
+
+from msgspec import Struct
+
+if TYPE_CHECKING:
+    from .record import Grade
 
 SHARED_FILES: Final = "shared-files"
 DATA_OUTSIDE_DISK: Final = "data-outside-disk"
@@ -16,21 +21,12 @@ CHOSEN_SIZE: Final = "chosen-size"
 FAILED_UNDO: Final = "failed-undo"
 FAILED_AFTER_START: Final = "failed-after-start"
 UNREPRODUCED_WALK: Final = "unreproduced-walk"
+CHECKER_ERROR: Final = "checker-error"
 
-SETUP_CODES: Final = (
-    SHARED_FILES,
-    DATA_OUTSIDE_DISK,
-    UNTRACKED_WRITES,
-    REFUSED_MOVE,
-    DISK_STALL_EXIT,
-    UNREAD_SERVERS,
-    EARLY_TEST_FAILURE,
-    PARTIAL_WORKLOAD,
-    SKIPPED_TIME,
-    LARGE_VALUES,
-    CHOSEN_SIZE,
-    FAILED_UNDO,
-    FAILED_AFTER_START,
-    UNREPRODUCED_WALK,
-)
-"""Neither more seeds nor longer runs help with these, so campaigns and test suites tolerate no such run."""
+
+class InconclusiveReason(Struct, frozen=True):
+    """A reason that keeps a run without failures from being valid. Nothing tolerates one without a `code`."""
+
+    sentence: str
+    code: str = ""
+    grade: "Grade" = "unknown"
