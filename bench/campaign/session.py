@@ -189,12 +189,10 @@ class CampaignSession:
         if not job.is_real_time:
             # Simulated runs are saved later, by rerunning them. That is slow for external programs, so their failures
             # are also held in a temporary directory, in case the campaign ends first.
+            campaign_dir = self._campaign_run.directory
+            job = replace(job, runs_dir=str(campaign_dir.parent))
             is_held = runtime_kind_for(job.test).is_expensive and job.number >= 0
-            return (
-                replace(job, holding_dir=str(holding_path(self._campaign_run.directory, job.number)))
-                if is_held
-                else job
-            )
+            return replace(job, holding_dir=str(holding_path(campaign_dir, job.number))) if is_held else job
         directory = run_path(self._campaign_run.directory.parent, self._campaign_run.directory.name, job.test)
         return replace(job, directory=str(directory))
 

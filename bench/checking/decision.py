@@ -39,6 +39,10 @@ class Explanation(Struct, frozen=True):
     is_required: bool = True
     covers_bug_signals: bool = False
 
+    @property
+    def is_ruled_out(self) -> bool:
+        return self.is_declared is False or not self.is_required
+
 
 class Observed(Struct, frozen=True):
     """A crash, a violation, a broken invariant or a missed recovery."""
@@ -52,7 +56,7 @@ class Observed(Struct, frozen=True):
     @property
     def possible_explanations(self) -> list[Explanation]:
         """The explanations that neither a declaration, a control run nor the signal rules out."""
-        remaining = [each for each in self.explanations if each.is_required and each.is_declared is not False]
+        remaining = [each for each in self.explanations if not each.is_ruled_out]
         return [each for each in remaining if each.covers_bug_signals or not self.is_bug_signal]
 
     @property

@@ -39,15 +39,14 @@ class ExpiryDeclarations:
         template = "declare `{}` if a lease, deadline or TTL expires by design, or `{}` to count this as a failure"
         if catalogue.is_simulated_compose_file(self.test.system, self.test.world):
             return template.format("x-splitbrain: {expiry: true}", "{expiry: false}")
-        advice = template.format("Tolerance(expiry=True)", "Tolerance(expiry=False)")
         tolerances = self.system.fault_model.among(self.groups).groups
-        undeclared = {group: tolerance for group, tolerance in tolerances.items() if tolerance.expiry is None}
         # A `Tolerance` with only `expiry` would replace the default one, and so turn off all kills and pauses.
-        arguments = [
-            _arguments(tolerance) if len(tolerances) == 1 else f"{group}: {_arguments(tolerance)}"
-            for group, tolerance in undeclared.items()
-        ]
-        return f"{advice}, and keep its other arguments ({'; '.join(arguments)})"
+        declarations = {group: _with_expiry(each) for group, each in tolerances.items() if each.expiry is None}
+        if len(tolerances) == 1 and self.system.database is not None:  # `store()` and `external()` have this keyword.
+            declaration = f"tolerance={''.join(declarations.values())}"
+        else:
+            declaration = ", ".join(f'"{group}": {text}' for group, text in declarations.items())
+        return template.format(declaration, "expiry=False")
 
     def _of_failure(self, failure: Failure) -> bool | None:
         """A crash belongs to one server. Any other failure may come from any server."""
@@ -62,8 +61,8 @@ class ExpiryDeclarations:
         return None if None in declared else False
 
 
-def _arguments(tolerance: Tolerance) -> str:
-    """Return the arguments that differ from their defaults, such as `kill=1, pause=1`."""
+def _with_expiry(tolerance: Tolerance) -> str:
+    """Return the call that declares expiry, such as `Tolerance(kill=1, pause=1, expiry=True)`."""
     defaults = asdict(Tolerance())
     arguments = (f"{name}={value}" for name, value in asdict(tolerance).items() if value != defaults[name])
-    return ", ".join(arguments) or "none"
+    return f"Tolerance({', '.join((*arguments, 'expiry=True'))})"

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from splitbrain.errors import UsageError
 from splitbrain.nemesis.schedule_file import is_schedule_file
 from splitbrain.nemesis.selection import PLANNER
-from splitbrain.reports.model.record import NO_PROMISE
+from splitbrain.reports.model.record import NO_PROMISE, RunRecord
 from splitbrain.support.module_path import prepend_import_path
 
 from ..definition.catalogue import may_load
@@ -24,6 +24,7 @@ from ..definition.paths import rebase_command, rebase_name, rebase_path
 from ..definition.project import ISOLATED, changes_tests
 from ..definition.test import Test
 from ..definition.user_files import comparable_hashes, module_file
+from ..exit_codes import INVALID, exit_code_for
 from ..run import Progress, Recording, RunResult, run
 from ..runner.replay_command import replay_command
 from ..runtimes.arch.host import architecture_label, architecture_mismatch
@@ -108,6 +109,13 @@ def in_bundle(directory: Path) -> Iterator[StoredTest]:
         if recorded.provenance.python_path:
             os.environ["PYTHONPATH"] = os.pathsep.join(folders)
         yield recorded
+
+
+def needs_controls(record: RunRecord | None, *, is_changed: bool) -> bool:
+    """Whether the rerun of a saved run needs control runs. A saved control run is there to show its failure."""
+    if record is None or exit_code_for(record.grade) != INVALID or "control-pending" in record.doubts:
+        return True
+    return is_changed and "risky-move" not in record.doubts
 
 
 def rerun_saved(test: Test, path: Path, time_budget: TimeBudget, progress: Callable[[Progress], None]) -> RunResult:

@@ -7,7 +7,7 @@ of a run by versions and file hashes.
 import zlib
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, partial
 from itertools import zip_longest
 from pathlib import Path
 from typing import Final, Literal, TypeAlias
@@ -16,22 +16,23 @@ from msgspec.structs import replace
 
 from splitbrain.reports.events.files import open_text
 from splitbrain.reports.formatting.labels import verdict_label
-from splitbrain.reports.formatting.text import format_value, pluralize, printable
+from splitbrain.reports.formatting.text import format_value, printable
 from splitbrain.reports.model.failure import Failure, failures_of
 from splitbrain.reports.terminal.brief import command_line
 from splitbrain.reports.terminal.line import Line
 
 from ..definition import catalogue
+from ..definition.recorded_walk import is_reduced
 from ..definition.test import Test
 from ..diagnosis.divergence import RunObservation, divergence
 from ..exit_codes import INVALID, NOT_A_PASS, VALID, exit_code_for
+from ..regression.stored_test import Assessment, StoredFailure
 from ..run import RunResult
 from ..runner.search_command import search_command
 from ..runtimes.provenance import Provenance, host_changes, recorded_version, system_changes
 from ..shrinking.checkpoint import read_checkpoint
 from ..storage.file_names import CALLS, EVENTS, SHRUNK_DIR, TEST
 from ..storage.run_directory import Results, read_recorded
-from ..testing.assessment import Assessment
 
 Outcome: TypeAlias = Literal["same-failure", "other-failure", "failure-gone", "diverged", "inconclusive"]
 
@@ -47,7 +48,7 @@ class Replay:
 
     Attributes:
         changes: All differences between the provenances `before` and `now`.
-        assessment: The result of a regression test with this run, if a simulated failure did not occur again.
+        assessment: The result of the stored test, with its control runs and variations.
     """
 
     path: Path
@@ -56,7 +57,7 @@ class Replay:
     before: Provenance
     now: Provenance
     changes: Sequence[str]
-    assessment: Assessment | None = None
+    assessment: Assessment
 
     @property
     def had_failure(self) -> bool:
@@ -92,8 +93,8 @@ class Replay:
 
     @property
     def deciding_run(self) -> RunResult:
-        """The replay, or a variant of it that failed."""
-        return self.result if self.assessment is None else self.assessment.result
+        """The replay, a control run that stands in for it, or a variation that failed."""
+        return self.assessment.result
 
     @property
     def exit_code(self) -> int:
@@ -108,38 +109,36 @@ class Replay:
         if not self.had_failure:
             return None
         if failures := list(failures_of(self.deciding_run)):
-            return "same-failure" if any(map(self.is_recorded, failures)) else "other-failure"
-        if self.assessment is None or self.assessment.status != "passed":
+            return "same-failure" if any(_is_recorded(self.recorded, each) for each in failures) else "other-failure"
+        if self.assessment.status != "passed" or self.has_same_events is None:
             return "inconclusive"
         return "failure-gone" if self.is_edited else "diverged"
-
-    def is_recorded(self, failure: Failure) -> bool:
-        """Whether the recorded run had this failure. Old releases stored only its `cause`."""
-        recorded = self.recorded
-        if failure.origin == recorded.origin or failure.cause == recorded.cause:
-            return True
-        violation = recorded.violation
-        return violation is not None and failure.has_key(f"{violation.found_by}: {violation.kind}")
 
     @property
     def confirmation(self) -> str | None:
         """The search that can confirm a fix, unless the replay has failed."""
         if not self.had_failure or self.deciding_run.found_by or self.deciding_run.was_stopped:
             return None
-        return search_command(self.original_test)
-
-    @property
-    def original_test(self) -> Test:
-        """The test before shrinking if it is known, and otherwise the replayed one."""
         test = self.result.test
-        current = {name: getattr(test, name) for name in CODE_FIELDS}
-        return replace(_unshrunk_test(self.path) or test, **current)
+        original = _related_test(self.path, test) if is_reduced(test) else None
+        return search_command(original or test)
+
+
+def stored_failure(path: Path, test: Test, recorded: Results) -> StoredFailure | None:
+    """Return the recorded failure, if there was one that a simulation can look for."""
+    record = recorded.record
+    if exit_code_for(record.grade) != INVALID or not (record.event_log and record.is_complete):
+        return None
+    related = _related_test(path, test)
+    # A shrunk test has only the operations that the failure needs.
+    needs = record.tested.admin_operations if record.tested and not (related and is_reduced(related)) else ()
+    return StoredFailure(partial(_is_recorded, recorded), related, needs)
 
 
 def outcome_lines(replay: Replay) -> Iterator[Line]:
     """Yield the lines that follow the replay's verdict."""
     is_expected = replay.had_failure and replay.is_edited and replay.has_same_events is not None
-    if not is_expected or replay.result.found_by:
+    if not is_expected or (replay.result.found_by and replay.deciding_run.found_by):
         yield from map(Line, _comparison(replay).splitlines())
     yield from _failure_lines(replay)
     if replay.confirmation:
@@ -166,29 +165,21 @@ def _failure_lines(replay: Replay) -> Iterator[Line]:
     name = f" ({violation.name})" if violation and violation.name else ""
     with_code = " with the changed code" if replay.is_edited else ""
     assessment = replay.assessment
-    where = ", in a variant of the run" if assessment else ""
+    where = "" if replay.result.found_by else ", in a variation of the run"
     match replay.outcome:
         case "same-failure" if with_code or not replay.has_same_events:
             yield Line(f"The same failure still occurs{with_code}{where}.", "strong")
         case "other-failure" if violation:
             yield Line(f"Instead of the recorded failure{name}, a different one occurs{where}.", "strong")
-        case "failure-gone" if assessment:
-            yield Line(f"The recorded failure is gone with the changed code{name}.", "good", verdict=True)
-            yield from (Line(f"  {text}") for text in _pass_details(assessment))
+        case "failure-gone":
+            yield Line(
+                f"The recorded failure is gone with the changed code{name}: {assessment.summary}.", "good", verdict=True
+            )
+            if assessment.lost_trigger:
+                yield Line(f"  The original trigger was not tested, because {assessment.lost_trigger}.")
         case "diverged" | "inconclusive" if replay.result.record.is_complete:
             text = f"The recorded failure{name} did not occur, but this does not show that it is fixed."
             yield Line(text, "unsure", verdict=True)
-
-
-def _pass_details(assessment: Assessment) -> Iterator[str]:
-    runs = [assessment.result, *assessment.variants]
-    operations = sum(len(run.history) for run in runs)
-    succeeded = sum(run.record.tested.succeeded for run in runs if run.record.tested)
-    variants = f" and {pluralize(len(assessment.variants), 'variant')}" if assessment.variants else ""
-    yield f"The replay{variants} passed; {succeeded:,} of {pluralize(operations, 'operation')} succeeded."
-    if assessment.lost_trigger:
-        yield f"The original trigger was not tested, because {assessment.lost_trigger}."
-    yield "A change of timing can hide a bug, so confirm the fix with a search."
 
 
 def _comparison(replay: Replay) -> str:
@@ -230,10 +221,23 @@ def _divergence(replay: Replay) -> str:
     return "\n".join((text, *divergence(RunObservation.stored(replay.path), RunObservation.stored(directory), changes)))
 
 
-def _unshrunk_test(path: Path) -> Test | None:
-    """Return the test from which the run was shrunk, if it is stored."""
+def _is_recorded(recorded: Results, failure: Failure) -> bool:
+    """Whether the recorded run had this failure. Old releases stored only its `cause`."""
+    if failure.origin == recorded.origin or failure.cause == recorded.cause:
+        return True
+    violation = recorded.violation
+    return violation is not None and failure.has_key(f"{violation.found_by}: {violation.kind}")
+
+
+def _related_test(path: Path, test: Test) -> Test | None:
+    """Return the test from which the run was shrunk, or else its shrunk test, if that is stored."""
     path = path.resolve()
     with catalogue.without_loading():
-        if path.name == SHRUNK_DIR and (path.parent / TEST).is_file():
-            return read_recorded(path.parent).test
-        return read_checkpoint(path).original
+        checkpoint = read_checkpoint(path)
+        neighbor = path.parent if path.name == SHRUNK_DIR else path / SHRUNK_DIR
+        related = read_recorded(neighbor).test if (neighbor / TEST).is_file() else None
+    related = related or checkpoint.original or checkpoint.smallest
+    if related is None or is_reduced(related) == is_reduced(test):
+        return None
+    options = tuple((dict(related.options) | dict(test.options)).items())  # Shrinking may have removed knobs.
+    return replace(related, options=options, **{name: getattr(test, name) for name in CODE_FIELDS})

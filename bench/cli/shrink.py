@@ -24,13 +24,15 @@ from splitbrain.support.units import SECOND
 
 from ..checking.stages import check_in_stages
 from ..definition import catalogue
+from ..definition.choices import with_choices
 from ..definition.test import Test
 from ..exit_codes import INVALID
 from ..investigation import Investigation, NotSaved
+from ..regression.stored_test import run_stored
 from ..run import RunResult
 from ..run_writer import results_of
 from ..runner.main_loop import Progress
-from ..runner.preparation import resolve
+from ..runner.preparation import provenance_of, resolve
 from ..runtimes.registry import runtime_kind_for
 from ..secondary_failures import secondary_failure_lines
 from ..shrinking.checkpoint import save_original
@@ -38,13 +40,19 @@ from ..shrinking.history import smallest
 from ..shrinking.regression_test import regression_test_source
 from ..shrinking.shrinker import renumbered, size_of
 from ..shrinking.stored_run import StoredRunShrinker
-from ..storage.run_directory import HISTORY, link_latest, run_path
+from ..storage.run_directory import HISTORY, link_latest, read_record, run_path
 from .commands import preserve_failure_exit
 from .common_options import budget, runs_dir
 from .help import Command
 from .jobs import jobs, jobs_option
 from .json_output import Output, json_option, path_of, result_document
-from .recorded_runs import load_stored_test, require_recorded_architecture, rerun_saved, use_recorded_isolation
+from .recorded_runs import (
+    load_stored_test,
+    needs_controls,
+    require_recorded_architecture,
+    rerun_saved,
+    use_recorded_isolation,
+)
 from .result_files import require_folder
 from .run_argument import choose_run
 from .run_output import brief, run_and_show, shrink_hint
@@ -97,7 +105,12 @@ def command(recorded: str | None, emit_test: Path | None, runs_dir: Path, budget
     # 1. Reproduce the failure, and search for smaller runs. `shrinker.smallest` is the best one so far.
     with reporter(f"{catalogue.declared_name(test.system)}, seed {test.seed}") as progress:
         investigation = Investigation(progress=progress)
-        unshrunk = rerun_saved(test, path, investigation.time_budget, progress)
+        unshrunk = run_stored(
+            with_choices(test),
+            run_first=partial(rerun_saved, path=path, time_budget=investigation.time_budget, progress=progress),
+            has_controls=needs_controls(read_record(path), is_changed=provenance_of(test) != stored.provenance),
+            runs_dir=runs_dir,
+        ).result
         if not unshrunk.found_by and not unshrunk.was_stopped:
             raise UsageError(
                 f"{display_path(path)} does not fail with this code: it is {verdict_name(unshrunk.record.grade)}"

@@ -3,6 +3,7 @@
 import re
 from collections.abc import Sequence
 from contextlib import suppress
+from functools import partial
 from itertools import product
 from pathlib import Path
 
@@ -13,15 +14,20 @@ from splitbrain.checkers.checker import Budget
 from splitbrain.errors import ContractError, UsageError
 from splitbrain.reports.formatting.labels import verdict_name
 from splitbrain.reports.formatting.text import printable
+from splitbrain.reports.model.record import RunRecord
+from splitbrain.reports.model.run_counts import RunCounts
 from splitbrain.reports.terminal.line import Line
 from splitbrain.systems.database import programs_of
 
 from ..campaign.grouping.versions import VersionTally, comparisons
 from ..definition.test import Test
 from ..exit_codes import INVALID, NOT_A_PASS, VALID
+from ..regression.stored_test import run_stored
+from ..regression.variations import FIRST_SEED, variation
 from ..run import Recording, run
-from ..runner.preparation import resolve
+from ..runner.preparation import plan_of, resolve
 from ..runner.replay_command import command as command_of
+from ..runner.replay_command import replay_command
 from ..runtimes.adapters.programs import find, versions
 from ..runtimes.registry import runtime_kind_for
 from ..storage.run_directory import read_checkers, read_plan, read_record, read_recorded, run_path
@@ -58,30 +64,42 @@ def command(
 ) -> int:
     """Rerun a failed database RUN with each version, and report how often each fails the same check.
 
-    RUN is a run directory, a run id, a campaign, or `latest` (the default). Runs alternate between the versions.
-    Ctrl-C prints the counts so far.
+    RUN is a run directory, a run id, a campaign, or `latest` (the default). Runs alternate between the versions. A
+    simulated run is varied, as in its regression test. Ctrl-C prints the counts so far.
     """
     path = choose_run(recorded, runs_dir)
     stored = read_recorded(path)
     require_recorded_architecture(stored, path)
     tests = _tests(stored.test, binaries, program)
-    checks = _failed_checks(path)
+    failed = _failed_record(path)
+    checks = _failed_checks(path, failed)
+    needs = failed.tested.admin_operations if failed.tested else ()
     plan = read_plan(path)
     tallies = [VersionTally(label) for label in tests]
     with suppress(KeyboardInterrupt):
         for attempt, tally in product(range(1, runs + 1), tallies):
             test = tests[tally.label]
-            recording = Recording(plan, command_of(test))
+            recorded_plan = plan
+            if attempt > 1 and runtime_kind_for(test).is_deterministic:  # The same run again would show nothing new.
+                test = variation(test if test.requests else replace(test, plan=plan_of(test)), FIRST_SEED + attempt)
+                recorded_plan = None
+            directory = run_path(runs_dir, CAMPAIGN, test)
+            recording = Recording(recorded_plan, replay_command(directory) if test.plan else command_of(test))
+            run_first = partial(run, directory=directory, budget=budget, recording=recording)
             try:
-                result = run(test, run_path(runs_dir, CAMPAIGN, test), budget=budget, recording=recording)
+                assessment = run_stored(test, run_first=run_first, runs_dir=runs_dir)
             except ContractError as error:
                 # A version that fails its first start ends the command. Later failures to start are only counted.
                 if attempt == 1:
                     raise ContractError(f"{tally.label}: {error}") from None
                 tally.others["did not start"] += 1
                 continue
+            result = assessment.result
             record = result.record
-            tally.add(record.grade, result.found_by, checks, result.directory)
+            tally.tested += record.tested or RunCounts()
+            tally.add(
+                "valid" if assessment.status == "passed" else record.grade, result.found_by, checks, result.directory
+            )
             click.echo(
                 printable(
                     f"{tally.label}, run {attempt} of {runs}: {verdict_name(record.grade)}, {record.sentence:.110}"
@@ -101,7 +119,9 @@ def command(
     # `found` counts the runs that reproduced the failure.
     if any(tally.found for tally in tallies):
         return INVALID
-    return VALID if all(tally.passed == runs for tally in tallies) else NOT_A_PASS
+    unmet = [(tally, name) for tally in tallies for name in needs if name not in tally.tested.admin_operations]
+    show([Line(f"{tally.label} was not tested, because {name} never succeeded.", "unsure") for tally, name in unmet])
+    return VALID if all(tally.passed == runs for tally in tallies) and not unmet else NOT_A_PASS
 
 
 def _tests(test: Test, binaries: Sequence[str], name: str | None) -> dict[str, Test]:
@@ -144,11 +164,15 @@ def _label(user_label: str, reported: str) -> str:
     return match[0] if match[0].startswith(user_label) else f"{user_label} ({match[0]})"
 
 
-def _failed_checks(path: Path) -> list[str]:
-    """Name the run's failed checkers and invariants, and `crash`. A failed run with none of these lost liveness."""
+def _failed_record(path: Path) -> RunRecord:
     record = read_record(path)
     if record is None or record.grade not in ("invalid", "crashed"):
         grade = "has no result" if record is None else f"is {verdict_name(record.grade)}"
         raise UsageError(f"{path}: the run {grade}, so there is no failure to reproduce: choose a run that failed")
+    return record
+
+
+def _failed_checks(path: Path, record: RunRecord) -> list[str]:
+    """Name the run's failed checkers and invariants, and `crash`. A failed run with none of these lost liveness."""
     failed = {*read_checkers(path, "invalid"), *(finding.monitor for finding in record.findings)}
     return sorted(failed | ({"crash"} if record.grade == "crashed" else set())) or ["liveness"]

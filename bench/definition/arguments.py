@@ -187,6 +187,13 @@ def requests(_: str, argument: object) -> tuple[Request, ...]:
     return tuple(to_request(position, request) for position, request in enumerate(items))
 
 
+def names(name: str, argument: object) -> tuple[str, ...]:
+    items = [*argument] if isinstance(argument, Iterable) and not isinstance(argument, str) else [argument]
+    if not all(isinstance(item, str) for item in items):
+        raise argument_error(f"{name} must be a list of names, as written by `--emit-test`", argument)
+    return tuple(items)
+
+
 def trace(_: str, argument: object) -> tuple[str, ...]:
     """Validate and normalize a trace, with one string per move."""
     if isinstance(argument, str) or not isinstance(argument, Iterable):

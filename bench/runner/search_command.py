@@ -8,6 +8,7 @@ from splitbrain.nemesis.schedule_file import is_schedule_file
 from splitbrain.nemesis.selection import PLANNER, SWARM
 from splitbrain.support import shell
 
+from ..definition.choices import options_of_user
 from ..definition.defaults import defaults_of
 from ..definition.recorded_walk import without_walk
 from ..definition.test import Test
@@ -24,10 +25,13 @@ def search_command(failed: Test) -> str:
     if failed.trace:  # Only the model checker tries every order of events.
         return _explore_command(failed)
     test = replace(without_walk(failed), plan=None, heal_on_violation=False, planner=PLANNER)
+    # The search chooses these again, with the control runs that it omits for the user's settings.
+    test = replace(test, options=options_of_user(test))
+    defaults = defaults_of(test.system, test.workload, test.world, test.options)
+    sizes = {name: defaults[name] for name in SIZE_FIELDS if test.requests or name in test.chosen}
+    test = replace(test, **sizes)
     if test.requests:
-        defaults = defaults_of(test.system, test.workload, test.world, test.options)
-        sizes = {name: defaults[name] for name in SIZE_FIELDS}
-        test = replace(test, requests=(), faults=SWARM, open_ended=True, **sizes)
+        test = replace(test, requests=(), faults=SWARM, open_ended=True)
     if test.schedule and not is_schedule_file(test.faults):
         test = replace(test, schedule=(), faults=SWARM)
     return f"{command(test)} --until-failure"

@@ -17,25 +17,27 @@ from msgspec.structs import replace
 from splitbrain.errors import ContractError, UsageError
 from splitbrain.nemesis import search_tuning
 from splitbrain.reports.model.failure import failure_of, failures_of, has_bug_signal
+from splitbrain.reports.model.pass_rule import permits_pass
 from splitbrain.reports.model.reason_codes import CHOSEN_SIZE
 
 from ..checking.decision import Explanation
-from ..definition.recorded_walk import without_walk
+from ..definition.choices import REFUSABLE_SIZES, chosen_sizes, with_random_faults, with_workload
+from ..definition.recorded_walk import is_reduced
 from ..definition.test import Test
 from ..run import RunResult
 from ..runtimes.crash import origin_of
+from ..runtimes.registry import runtime_kind_for
 from .refusals import only_refuses_requests, refuses_to_start, refuses_warm_up
 from .search_run import SearchRun, Witness
 from .sizes import with_default_sizes
 
-RISKY_SIZES: Final = ("servers", "keys", "clients")
-"""The sizes that a system may not support, the most likely first."""
-REFUSABLE_SIZES: Final = ("keys", "clients")
-"""The sizes that an error response can refuse. With more servers, errors show a cluster that does not form."""
+PYTHON_CONTROL_SEEDS: Final = 16
+EXTERNAL_CONTROL_SEEDS: Final = 3
+"""How many seeds must pass with the default size, because a few may do so by chance."""
 
 
 class ResizedRun(SearchRun):
-    """`effort.sizes` has the (name, value) pairs that the search chose. Each retry removes some, so retries end."""
+    """`Test.chosen` names the sizes that the search chose. Each retry removes some, so retries end."""
 
     def execute(self, test: Test) -> None:
         self._decide(self._record_coverage(self._first_run(test)))
@@ -44,24 +46,20 @@ class ResizedRun(SearchRun):
         """Leave the failure to the shrinker."""
 
     def _decide(self, result: RunResult) -> None:
-        if _may_be_size_limit(result, self._suspects):
+        if _may_be_size_limit(result, chosen_sizes(result.test)):
             self._set_provisional_result(result)
-            self._assess(result)
+            self._run_controls(result)
         else:
             self._conclude(result, *self._advice(result))
-
-    @property
-    def _suspects(self) -> list[str]:
-        return [name for name in RISKY_SIZES if name in dict(self.effort.sizes)]
 
     def _first_run(self, test: Test) -> RunResult:
         """Run the test. If the system does not start, reset one size after another, and report the one that helps."""
         try:
             return self._run(test)
         except (ContractError, UsageError) as error:  # Both come before any fault.
-            if not self._suspects or origin_of(error).is_bug_signal:
+            if not chosen_sizes(test) or origin_of(error).is_bug_signal:
                 raise
-            size = self._suspects[0]
+            size = chosen_sizes(test)[0]
             retry = self._reset(size, test)
             result = self._first_run(retry)
             # If the retry did not start either, it has reported another size. A refusal of that must not hide a crash.
@@ -71,18 +69,19 @@ class ResizedRun(SearchRun):
                 self._abandon(size, test, result, Witness.at_startup(error, test), is_refusal=is_refusal)
             return result
 
-    def _assess(self, result: RunResult) -> None:
-        """Decide on a failure. If it needs no fault, reset one size after another until the control run passes."""
+    def _run_controls(self, result: RunResult) -> None:
+        """If the failure needs no fault, reset one size after another until the control runs pass."""
         failure = failure_of(result)
         assert failure is not None
         control = self._investigation.control(_without_faults(result.test))
-        suspects = self._suspects
+        suspects = chosen_sizes(result.test)
         while _may_be_size_limit(control, suspects) and any(map(failure.is_related, failures_of(control))):
             size = suspects.pop(0)
-            smaller = self._investigation.control(with_default_sizes(control.test, [size]))
+            smaller = self._with_several_seeds(with_default_sizes(control.test, [size]))
             if smaller.grade == "valid":
                 is_refusal = size in REFUSABLE_SIZES and only_refuses_requests(control)
-                self._abandon(size, result.test, result, self._witness(control, control), is_refusal=is_refusal)
+                witness = self._witness(control, control)
+                self._abandon(size, result.test, result, witness, is_refusal=is_refusal, seeds=_seed_count(result.test))
                 if is_refusal:
                     self.execute(self._reset(size, result.test))
                 else:
@@ -93,21 +92,35 @@ class ResizedRun(SearchRun):
             self._investigation.record(control)  # It may show another failure.
         self._conclude(result, *self._advice(result))
 
+    def _with_several_seeds(self, test: Test) -> RunResult:
+        """Return the first control run that does not permit a pass, or else the one with the test's own seed."""
+        first = result = self._investigation.control(test)
+        for offset in range(1, _seed_count(test)):
+            if permits_pass(result.record):
+                result = self._investigation.control(replace(test, seed=test.seed + offset))
+        return first if permits_pass(result.record) else result
+
     def _reset(self, size: str, test: Test) -> Test:
         """Return the test with the default for this size. More servers need more clients."""
-        chosen = dict(self.effort.sizes)
-        names = chosen.keys() & ({"keys"} if size == "keys" else {"servers", size})
-        self.effort = replace(self.effort, sizes=tuple(pair for pair in chosen.items() if pair[0] not in names))
-        return with_default_sizes(test, names)
+        names = {*chosen_sizes(test)} & ({"keys"} if size == "keys" else {"servers", size})
+        self.effort = replace(self.effort, sizes=tuple(pair for pair in self.effort.sizes if pair[0] not in names))
+        if not test.requests:
+            return with_default_sizes(test, names)
+        # Explicit requests and faults name the keys, clients and servers that the system lacks.
+        keeps_faults = is_reduced(test) and names == {"keys"}
+        return with_default_sizes(with_workload(test) if keeps_faults else with_random_faults(test), names)
 
-    def _abandon(self, size: str, test: Test, result: RunResult, witness: Witness, *, is_refusal: bool) -> None:
+    def _abandon(
+        self, size: str, test: Test, result: RunResult, witness: Witness, *, is_refusal: bool, seeds: int = 0
+    ) -> None:
         """Report that the system does not work with this size of the test, and avoid it from now on."""
         self._avoid(size)
         chosen = getattr(test, size)
         default = getattr(with_default_sizes(test, [size]), size)
+        controls = f"; {seeds} control runs with {default} {size} passed" if seeds else ""
         question = (
-            f"the run fails only with {chosen} {size}: {witness.sentence}; pass `--{size} {default}` if the system "
-            f"need not support {chosen}, or `--{size} {chosen}` to examine the failure"
+            f"the run fails only with {chosen} {size}: {witness.sentence}{controls}; pass `--{size} {default}` if the "
+            f"system need not support {chosen}, or `--{size} {chosen}` to examine the failure"
         )
         remark = (
             f"This happens without faults when the search chooses {chosen} {size}, "
@@ -117,7 +130,7 @@ class ResizedRun(SearchRun):
 
     def _advice(self, result: RunResult) -> tuple[str, ...]:
         test = result.test
-        if not result.found_by or "servers" not in dict(self.effort.sizes):
+        if not result.found_by or "servers" not in chosen_sizes(test):
             return ()
         default = with_default_sizes(test, ["servers"]).servers
         return (
@@ -134,4 +147,8 @@ def _may_be_size_limit(result: RunResult, suspects: Collection[str]) -> bool:
 
 
 def _without_faults(test: Test) -> Test:
-    return replace(without_walk(test), plan=None, faults="none", operations=search_tuning.SIZE_CONTROL_OPERATIONS)
+    return replace(with_random_faults(test), faults="none", operations=search_tuning.SIZE_CONTROL_OPERATIONS)
+
+
+def _seed_count(test: Test) -> int:
+    return EXTERNAL_CONTROL_SEEDS if runtime_kind_for(test).is_expensive else PYTHON_CONTROL_SEEDS

@@ -37,7 +37,9 @@ from splitbrain.reports.model.pass_rule import permits_pass
 from splitbrain.reports.model.record import Crash
 from splitbrain.systems.large_values import OPTION
 
+from ..checking.decision import Explanation
 from ..checking.expiry import ExpiryDeclarations
+from ..definition.choices import options_of_user, with_random_faults, without_choices
 from ..definition.test import Test
 from ..run import RunResult
 from .refusals import only_refuses_requests
@@ -72,45 +74,42 @@ class RiskAssessment:
 
     witness: RunResult
     without_move: RunResult
-    is_limit: bool = False
-    """Whether a limit may explain the failure."""
-    is_permitted: bool | None = None
+    limit: Explanation
 
 
 def assess_risk(result: RunResult, risk: Risk, run: Run) -> RiskAssessment:
     """Make the control runs for a failure after a risky move."""
     failure = failure_of(result)
     assert failure is not None
+    ruled_out = Explanation(is_required=False)
 
     # 1. Without the move.
     without_move = run(risk.without(result.test))
     if has_same_failure(result, without_move):
-        return RiskAssessment(without_move, without_move)
+        return RiskAssessment(without_move, without_move, ruled_out)
 
     # 2. No limit can apply.
     if risk.permits(result) is False:
-        return RiskAssessment(result, without_move)
+        return RiskAssessment(result, without_move, Explanation(is_declared=False))
 
     # 3. With only the move.
     move_alone = run(risk.alone(result))
     failures_alone = _all_failures(move_alone)
     is_permitted_alone = risk.permits(move_alone)
-    if is_permitted_alone is False:
-        return RiskAssessment(move_alone, without_move)
-    if any(map(failure.is_related, failures_alone)):
-        return RiskAssessment(move_alone, without_move, is_limit=True, is_permitted=is_permitted_alone)
+    if is_permitted_alone is False or any(map(failure.is_related, failures_alone)):
+        return RiskAssessment(move_alone, without_move, Explanation(is_declared=is_permitted_alone))
 
     # 4. The move alone is harmless, and no limit fits this failure.
     if not failures_alone and not risk.may_be_limit(result, move_alone, run):
-        return RiskAssessment(result, without_move)
+        return RiskAssessment(result, without_move, ruled_out)
 
     # 5. The run without the move may have passed by chance.
     for _ in range(OTHER_SEEDS):
         if permits_pass(without_move.record):
             without_move = run(replace(without_move.test, seed=without_move.test.seed + 1))
     if has_same_failure(result, without_move):
-        return RiskAssessment(without_move, without_move)
-    return RiskAssessment(result, without_move, is_limit=True, is_permitted=is_permitted_alone and risk.permits(result))
+        return RiskAssessment(without_move, without_move, ruled_out)
+    return RiskAssessment(result, without_move, Explanation(is_declared=is_permitted_alone and risk.permits(result)))
 
 
 def faults_before_failure(result: RunResult) -> list[Effect]:
@@ -150,12 +149,18 @@ def _skip_count(result: RunResult) -> int:
 
 def _without_skips(test: Test) -> Test:
     """Replace skips with `wait`, which preserves fault times and ids. A server without timers then runs identically."""
+    test = without_choices(test, reason_codes.SKIPPED_TIME)
+    if test.plan is None:  # a shrunk test
+        return replace(test, schedule=tuple(fault for fault in test.schedule if fault.family != "idle"), faults="none")
     return with_aim(test, moves=tuple("wait" if move == "idle" else move for move in aim_of(test).moves))
 
 
 def _only_skips(result: RunResult) -> Test:
+    test = result.test
+    if test.plan is None:
+        return replace(test, schedule=tuple(fault for fault in test.schedule if fault.family == "idle"))
     moves: tuple[Move, ...] = ("idle", "burst")  # a time skip, and then a burst of requests
-    return _only_moves(result.test, moves * _skip_count(result))
+    return _only_moves(test, moves * _skip_count(result))
 
 
 def _may_be_deadline(result: RunResult, alone: RunResult, run: Run) -> bool:
@@ -168,6 +173,8 @@ def _may_be_deadline(result: RunResult, alone: RunResult, run: Run) -> bool:
         return True
     if not any(effect.place for effect in faults_before_failure(result)):  # No fault began at a crash point.
         return True
+    if result.test.plan is None:  # Shrinking has shown that the failure needs the crash point.
+        return False
     restart: tuple[Move, ...] = ("oversleep",)  # skips the time while a server is down
     moves = (*restart * _skip_count(result), *aim_of(result.test).moves)
     control = run(_only_moves(result.test, moves))
@@ -210,12 +217,13 @@ SKIPPED_TIME: Final = Risk(
 
 
 def _with_small_values(test: Test) -> Test:
-    options = tuple((name, value) for name, value in test.options if name != OPTION)
-    return replace(with_aim(test, enlarges_values=False), options=options)
+    test = replace(without_choices(test, reason_codes.LARGE_VALUES), options=options_of_user(test))
+    return test if test.plan is None else with_aim(test, enlarges_values=False)
 
 
 def _without_faults(result: RunResult) -> Test:
-    return replace(result.test, plan=None, faults="none", operations=max(MIN_CONTROL_OPERATIONS, len(result.history)))
+    operations = max(MIN_CONTROL_OPERATIONS, len(result.history))
+    return replace(with_random_faults(result.test), faults="none", operations=operations)
 
 
 def _permits_large_values(result: RunResult) -> bool | None:
@@ -239,7 +247,7 @@ LARGE_VALUES: Final = Risk(
         f"pass `-o {OPTION}=small` if the system need not store them, or `-o {OPTION}=large` to examine the failure"
     ),
     permits=_permits_large_values,
-    came_before_failure=lambda result: result.plan.aim is not None and result.plan.aim.enlarges_values,
+    came_before_failure=lambda _: True,
     without=_with_small_values,
     alone=_without_faults,
     may_be_limit=_may_be_too_large,

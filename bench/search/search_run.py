@@ -64,7 +64,7 @@ class SearchRun(ABC):
     """`result` and `coverage` always hold the best known outcome, so an interrupt or an error loses nothing.
 
     `run` performs the first run, and `investigation` all reruns. Before any rerun, a failure is passed to `on_result`,
-    and saved in `folder` if there is one.
+    and saved in `folder` if there is one. Control runs are saved in its parent, or else in `runs_dir`.
     """
 
     effort = SearchCost("aimed")
@@ -73,7 +73,12 @@ class SearchRun(ABC):
     """The caller sets the knobs that the search has drawn. A strategy may draw others for its result."""
 
     def __init__(
-        self, run: Run, investigation: Investigation, on_result: Callable[[RunResult], None], folder: Path | None = None
+        self,
+        run: Run,
+        investigation: Investigation,
+        on_result: Callable[[RunResult], None],
+        folder: Path | None = None,
+        runs_dir: Path | None = None,
     ) -> None:
         self.coverage = RunCoverage()
         self.handlers: HandlerCoverage | None = None
@@ -84,6 +89,7 @@ class SearchRun(ABC):
         self._investigation = investigation
         self._on_result = on_result
         self._folder = folder
+        self._runs_dir = runs_dir if folder is None else folder.parent
         self._saved_directory: Path | None = None
         self._notes: list[str] = []
         self._ignored: list[str] = []
@@ -195,6 +201,6 @@ class SearchRun(ABC):
 
     def _save_control(self, result: RunResult) -> str:
         """Save a run in `CONTROL_RUNS_FOLDER` if runs are saved, and return the command that reproduces it."""
-        if self._folder is not None:
-            result = store(result, run_path(self._folder.parent, CONTROL_RUNS_FOLDER, result.test))
+        if self._runs_dir is not None:
+            result = store(result, run_path(self._runs_dir, CONTROL_RUNS_FOLDER, result.test))
         return result.record.command

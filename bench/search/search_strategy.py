@@ -42,8 +42,6 @@ class PlannedRun:
 class SearchStrategy(ABC):
     search_run: type[SearchRun]
     """Runs a plan of this strategy, with the reruns that confirm and localize a failure."""
-    has_risky_moves = False
-    """Whether the plan itself can break a correct system. Then a regression test needs `search_run` too."""
 
     @abstractmethod
     def applies(self, test: Test) -> bool:

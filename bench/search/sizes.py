@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from splitbrain.errors import ContractError, UsageError
 from splitbrain.nemesis import search_tuning
 
+from ..definition.choices import without_choices
 from ..definition.defaults import defaults_of
 from ..definition.test import Test
 from ..runner.preparation import resolve
@@ -31,7 +32,7 @@ def explicit_sizes(test: Test) -> list[str]:
 def with_default_sizes(test: Test, names: Collection[str]) -> Test:
     """The test with the defaults of its system for these sizes."""
     defaults = defaults_of(test.system, test.workload, test.world, test.options)
-    return replace(test, **{name: defaults.get(name) for name in names})
+    return replace(without_choices(test, *names), **{name: defaults.get(name) for name in names})
 
 
 def for_random_run(test: Test, earlier_runs: int, fixed: Collection[str]) -> dict[str, int]:

@@ -26,8 +26,10 @@ from splitbrain.support.units import MIN_DURATION_NS, UNITS
 from splitbrain.systems.running.names import is_compose_file
 
 from ..definition.catalogue import canonical, is_solution, system_names
+from ..definition.choices import as_new_walks
 from ..definition.generators import Request
 from ..definition.keywords import as_keyword
+from ..definition.recorded_walk import is_reduced, repeats_walk
 from ..definition.test import Test, nondefault_fields
 from ..definition.user_files import named_paths
 from ..run import RunResult
@@ -42,10 +44,7 @@ DURATION_FIELDS: Final = ("time", "timeout", "at", "lasts", "delay", "jitter", "
 MAX_LINE_LENGTH: Final = 88
 """The maximum line length, which is the default of common formatters."""
 WHY_FOLDER: Final = "A Test reads its defaults from its system, so it is created in the directory of its run."
-WHY_ORIGINAL: Final = (
-    "The original run, before shrinking. It depends less on the server's exact timing. To confirm a fix, also "
-    "search again:"
-)
+WHY_ORIGINAL: Final = "The run before shrinking, which depends less on exact timing. To search further:"
 GLOSSARY: Final = {
     "walk": "a series of failovers. Each Scene waits for `writes` writes and `packets` packets, then makes one server "
     "unavailable and restores another.",
@@ -55,6 +54,7 @@ GLOSSARY: Final = {
     "aim": "crash-point injection. The run repeats the `moves` to reach rarely executed code, and injects up to `most` "
     "faults before file changes (`at_changes`) and syncs (`at_syncs`).",
     "blamed": "the crash points to which reruns traced the failure.",
+    "chosen": "the settings that the search chose. The system may cleanly refuse them.",
     "planner": "the version of the fault generator, pinned for later releases.",
 }
 """Comments on the arguments whose names do not explain them."""
@@ -66,33 +66,26 @@ def regression_test_source(result: RunResult, folder: Path = Path(), original: T
     """Return the source of a pytest file that fails as the run did, and passes once the bug is fixed.
 
     The file belongs in `folder`. Its paths are relative to the current working directory, wherever pytest starts.
-    `original` is the test before shrinking. For external programs, it becomes a second test in the file.
+    `original` is the test before shrinking. It comes last in the file, because it may be long.
     """
     test = result.test
-    name = f"test_{failure_identifier(result)}"
     failure = failure_of(result)
     assert failure is not None
-    tests = {"TEST": test}
-    functions = [_function(name, "TEST", test, failure.key, folder)]
-    if original is not None and includes_original(test, original):
-        tests["ORIGINAL"] = original
-        # The indentation and the comment sign take 6 columns.
-        comment = (*wrap(WHY_ORIGINAL, MAX_LINE_LENGTH - 6), f"  {search_command(original)}")
-        functions.append(_function(f"{name}_in_the_original_run", "ORIGINAL", original, failure.key, folder, comment))
-    # The tests are defined outside the functions, because pytest prints the source of a failing function.
-    needs_chdir = _has_paths(test)
-    indent = 4 if needs_chdir else 0
-    constants = "\n\n".join(_constant(constant, definition, indent) for constant, definition in tests.items())
-    glossary = "".join(f"{line}\n" for line in _glossary(constants))
-    if needs_chdir:
-        constants = f"# {WHY_FOLDER}\nwith chdir({_working_directory_expression(folder)}):\n{constants}"
-    head = "\n\n".join((f'"""{_docstring(result)}"""', "\n".join(_imports([*tests.values()])), glossary + constants))
-    return "\n\n\n".join((head, *functions)) + "\n"
+    if original is None or is_reduced(original) or original == test:
+        original = None
+    elif repeats_walk(original):
+        original = as_new_walks(original)
+    tests = [test] if original is None else [test, original]
 
-
-def includes_original(shrunk: Test, original: Test) -> bool:
-    """Whether the run before shrinking is a second regression test."""
-    return not original.requests and original != shrunk and runtime_kind_for(shrunk).is_expensive
+    # The tests are defined outside the function, because pytest prints the source of a failing function.
+    constant = _constant("TEST", test, folder)
+    function = _function(result, failure.key, folder, has_original=original is not None)
+    ending = []
+    if original is not None:
+        comment = f"# {WHY_ORIGINAL}\n#   {printable(search_command(original))}\n"
+        ending = [comment + _constant("ORIGINAL", original, folder, explained=constant)]
+    head = "\n\n".join((f'"""{_docstring(result)}"""', "\n".join(_imports(tests)), constant))
+    return "\n\n\n".join((head, function, *ending)) + "\n"
 
 
 def failure_identifier(result: RunResult) -> str:
@@ -116,26 +109,37 @@ def _imports(tests: Sequence[Test]) -> list[str]:
     return [*standard, *sorted([f"from splitbrain import {names}", *system])]
 
 
-def _glossary(code: str) -> Iterator[str]:
+def _glossary(code: str, explained: str) -> Iterator[str]:
     for argument, meaning in GLOSSARY.items():
-        if re.search(rf"\b{argument}=", code):
+        if re.search(rf"\b{argument}=", code) and not re.search(rf"\b{argument}=", explained):
             yield from wrap(f"{argument}: {meaning}", MAX_LINE_LENGTH, initial_indent="# ", subsequent_indent="#   ")
 
 
-def _constant(name: str, test: Test, indent: int) -> str:
-    code = Bracketed(f"{name} = Test(", tuple(_arguments(test)), ")")
-    return "\n".join(folded(code, MAX_LINE_LENGTH, indent)).removesuffix(",")
+def _constant(name: str, test: Test, folder: Path, explained: str = "") -> str:
+    """Return the definition of a test, with comments on the arguments that the `explained` code lacks."""
+    call = Bracketed(f"{name} = Test(", tuple(_arguments(test)), ")")
+    code = "\n".join(folded(call, MAX_LINE_LENGTH, 4 if _has_paths(test) else 0)).removesuffix(",")
+    lines = [*_glossary(code, explained)]
+    if _has_paths(test):
+        lines += [] if explained else [f"# {WHY_FOLDER}"]
+        lines.append(f"with chdir({_working_directory_expression(folder)}):")
+    return "\n".join((*lines, code))
 
 
-def _function(name: str, constant: str, test: Test, key: str, folder: Path, comment: Sequence[str] = ()) -> str:
-    arguments = [constant, _keyword_argument("kept_for", key)]
+def _function(result: RunResult, key: str, folder: Path, *, has_original: bool) -> str:
+    test = result.test
+    arguments = ["TEST", _keyword_argument("kept_for", key)]
+    if has_original:
+        arguments.append("original=ORIGINAL")
+    if needs := result.record.tested and result.record.tested.admin_operations:
+        arguments.append(_keyword_argument("needs", needs))
     if runtime_kind_for(test).uses_tracer:
         arguments.append(_keyword_argument("recorded_on", host_architecture_name()))
     call = Bracketed("verify(", tuple(arguments), ")")
     inside = [f"with chdir({_working_directory_expression(folder)}):"] if _has_paths(test) else []
     *first, last = folded(call, MAX_LINE_LENGTH - 4, 4 * len(inside))
     body = [*inside, *first, last.removesuffix(",")]
-    return "\n    ".join((f"def {name}() -> None:", *(f"# {printable(line)}" for line in comment), *body))
+    return "\n    ".join((f"def test_{failure_identifier(result)}() -> None:", *body))
 
 
 def _has_paths(test: Test) -> bool:

@@ -4,7 +4,7 @@ import os
 import shutil
 import sys
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Final, Unpack
@@ -23,8 +23,10 @@ from splitbrain.systems.system import System
 
 from ..checking.grades import CHECK_INTERRUPTED
 from ..date_fallback import with_date_fallback
+from ..definition.arguments import names
 from ..definition.test import Arguments, Test
 from ..investigation import Investigation, NotSaved
+from ..regression.stored_test import SEARCH_AGAIN, Assessment, StoredFailure, run_stored
 from ..run import Recording, RunResult, run, store
 from ..run_settings import Annotations
 from ..runner.main_loop import INTERRUPTED_BY_USER
@@ -39,7 +41,6 @@ from ..shrinking.shrinker import shrink
 from ..storage.run_directory import REPORT, link_latest, run_path
 from ..time_budget import TimeBudget
 from ..verdict_guard import VerdictGuard
-from .assessment import SEARCH_AGAIN, Assessment, assess, run_with_controls
 from .seeds import CAVEAT, NOTE, InterruptedFailureError, inconclusive
 
 __unittest = True  # leaves this module out of the tracebacks of unittest
@@ -56,6 +57,8 @@ def verify(
     *,
     runs_dir: str | os.PathLike[str] = "runs",
     kept_for: str = "",
+    original: Test | None = None,
+    needs: Sequence[str] = (),
     recorded_on: str = LEGACY_ARCHITECTURE,
     **options: Unpack[Arguments],
 ) -> RunResult:
@@ -68,8 +71,10 @@ def verify(
     Args:
         system: The system to test, or a complete `Test`.
         runs_dir: The directory in which a failed run is saved.
-        kept_for: The failure that a regression test guards against; set by `--emit-test`. If the test passes, variants
-            of it also run, in case a code change has only moved the bug.
+        kept_for: The failure that a regression test guards against; set by `--emit-test`. If the test passes, its
+            variations run too, in case a code change has only moved the bug. It fails if they are inconclusive.
+        original: The test before shrinking, which gets variations too; set by `--emit-test`.
+        needs: The administrative operations that must still succeed, such as `admin.compact`; set by `--emit-test`.
         recorded_on: The architecture on which external servers had the failure `kept_for`; set by `--emit-test`. On
             another architecture, the test can still fail, but raises SkipTest instead of passing.
         options: The arguments of `Test`, such as `seed`, `time` or `mode`.
@@ -77,18 +82,22 @@ def verify(
     __tracebackhide__ = True
     runs = Path(runs_dir)
     if not find_architecture(str(recorded_on)):
-        names = " or ".join(architecture.name for architecture in ARCHITECTURES)
-        raise UsageError(f"recorded_on must be {names}, not {recorded_on!r}")
+        known = " or ".join(architecture.name for architecture in ARCHITECTURES)
+        raise UsageError(f"recorded_on must be {known}, not {recorded_on!r}")
+    if not isinstance(original, Test | None):
+        raise UsageError(f"original must be a splitbrain.Test, not {original!r:.80}")
+    guarded = StoredFailure(lambda failure: failure.has_key(kept_for), original, names("needs", needs))
+
+    def run_first(test: Test) -> RunResult:
+        # A regression test stores its date, on which a renewed certificate is not valid yet. It then runs on today's.
+        return with_date_fallback(lambda each: _run(each, runs), test, _note) if kept_for else _run(test, runs)
+
     try:
         test = _test_of(system, options)
-        # A regression test stores its date, on which a renewed certificate is not valid yet. It then runs on today's.
-        result = with_date_fallback(lambda each: _run(each, runs), test, _note) if kept_for else _run(test, runs)
-        assessment = assess(result, (lambda failure: failure.has_key(kept_for)) if kept_for else None)
+        assessment = run_stored(test, guarded if kept_for else None, run_first=run_first, runs_dir=runs)
     except SplitbrainError as error:
         raise type(error)(*error.args) from None  # Drops Splitbrain's frames from the traceback.
 
-    for variant in assessment.variants:
-        _note_ignored(variant)
     result = assessment.result
     record = result.record
     if record.grade == "interrupted":
@@ -101,6 +110,8 @@ def verify(
         if kept_for:
             _skip_on_other_architecture(result.test, recorded_on)
         if assessment.status == "inconclusive":
+            if kept_for:  # A skipped test would look as if the bug were fixed.
+                raise AssertionError(for_stdout(printable(f"INCONCLUSIVE  {assessment.reason}")))
             raise inconclusive(assessment.reason)
         _report_pass(assessment)
         return result
@@ -125,25 +136,20 @@ def _skip_on_other_architecture(test: Test, recorded_on: str) -> None:
 
 def _report_pass(assessment: Assessment) -> None:
     """Print the notes and caveats of a test that passed."""
-    tried = pluralize(len(assessment.variants), "variant")
     if assessment.lost_trigger:
         _note(
-            f"the original trigger is no longer tested, because {assessment.lost_trigger}; {tried} passed; "
+            f"{assessment.summary}, but the original trigger is no longer tested, because {assessment.lost_trigger}; "
             f"unless your fix removed that code, {SEARCH_AGAIN}"
         )
-    elif assessment.variants:
-        _note(f"the test passed, and so did {tried} of its scenario; to confirm the fix, {SEARCH_AGAIN}")
-    _note_ignored(assessment.result)
+    elif assessment.variations:
+        _note(f"gone: {assessment.summary}")
+    for text in assessment.ignored:
+        _note(text)
     record = assessment.result.record
     for caveat in record.caveats:
         sys.stdout.write(f"{CAVEAT}{caveat.code}: {printable(caveat.text)}\n")
     if record.grade == "unknown":
         _note(f"the explicit requests were inconclusive: {record.sentence}")
-
-
-def _note_ignored(result: RunResult) -> None:
-    for text in result.record.ignored:
-        _note(text)
 
 
 def _note(text: str) -> None:
@@ -161,7 +167,7 @@ def _test_of(system: str | System | Test, options: Arguments) -> Test:
 def _run(test: Test, runs: Path) -> RunResult:
     """Run the test. A nondeterministic run cannot be rerun, so it is recorded as it happens if `runs` is writable."""
     if runtime_kind_for(test).is_deterministic:
-        return run_with_controls(test)
+        return run(test)
     where = run_path(runs, CAMPAIGN, test)
     try:
         tempfile.TemporaryFile(dir=next(folder for folder in where.absolute().parents if folder.exists())).close()

@@ -9,6 +9,7 @@ from ..formatting.labels import fault_name
 from ..formatting.text import pluralize
 
 MAX_NAMED_TYPES: Final = 2  # `summary` only counts the fault types if there are more.
+ADMIN_PREFIX: Final = "admin."  # `episodes` counts an administrative operation under a name such as `admin.compact`.
 
 
 class RunCounts(msgspec.Struct, frozen=True, kw_only=True):
@@ -68,6 +69,11 @@ class RunCounts(msgspec.Struct, frozen=True, kw_only=True):
         if self.restarts:
             parts.append(pluralize(self.restarts, "restart"))
         return ", ".join(filter(None, parts))
+
+    @property
+    def admin_operations(self) -> tuple[str, ...]:
+        """The administrative operations that succeeded, by their names in `episodes`."""
+        return tuple(name for name in self.episodes if name.startswith(ADMIN_PREFIX))
 
     @property
     def faults(self) -> int:

@@ -152,7 +152,7 @@ class _Session:
         directory, holding_dir = (path and staged_path(staging, path) for path in (job.directory, job.holding_dir))
         row = None
         with _machine_lock(job):
-            pool.begin(replace(job, directory=directory, holding_dir=holding_dir))
+            pool.begin(replace(job, directory=directory, holding_dir=holding_dir, runs_dir=msgspec.UNSET))
             while row is None and not self._is_closed:
                 row = next(iter(pool.wait(TICK_SECONDS)), None)
             if row is None:

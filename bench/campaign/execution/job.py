@@ -11,6 +11,7 @@ An `Investigation` performs the reruns of steps 2 and 3, and collects those that
 import time
 from collections.abc import Callable
 from dataclasses import replace as changed
+from functools import partial
 from math import inf
 from pathlib import Path
 from shutil import rmtree
@@ -33,10 +34,12 @@ from splitbrain.support.tracebacks import line_of
 
 from ...checking.inconclusive import TRY_OTHER_SEEDS
 from ...definition.catalogue import caching_compose_files
+from ...definition.choices import with_choices
 from ...definition.input_files import input_hashes
 from ...definition.recorded_walk import repeats_walk
 from ...definition.test import Test
 from ...investigation import Investigation
+from ...regression.stored_test import run_controlled
 from ...run import Progress, Recording, RunResult, run, store
 from ...run_settings import Annotations
 from ...runner.plan_kind import strategy_name
@@ -92,6 +95,10 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
     effort: SearchCost | None = None
     drawn_knobs: tuple[str, ...] | msgspec.UnsetType = msgspec.UNSET
     """The names of the test's options that the search has drawn."""
+    is_stored: bool | msgspec.UnsetType = msgspec.UNSET
+    """Whether it reruns a stored test, which gets the search's control runs."""
+    runs_dir: str | msgspec.UnsetType = msgspec.UNSET
+    """Where a job without a `directory` saves the control runs that explain a failure."""
 
     @property
     def is_real_time(self) -> bool:
@@ -176,14 +183,17 @@ class _JobRunner:
 
     def _run_and_localize(self) -> RunResult:
         job = self._job
+        runs_dir = Path(job.runs_dir) if job.runs_dir else None
         if not job.localizes:
-            return self._run(job.test, job.directory, on_result=self._on_verdict)
+            run_test = partial(self._run, directory=job.directory, on_result=self._on_verdict)
+            return run_controlled(job.test, run_test, runs_dir) if job.is_stored else run_test(job.test)
         search_run_type = search_run_of(job.test, job.effort)
         folder = None if job.directory is None else Path(job.directory).parent
-        self._search_run = search = search_run_type(self._run_unsaved, self._investigation, self._on_verdict, folder)
+        search = search_run_type(self._run_unsaved, self._investigation, self._on_verdict, folder, runs_dir)
+        self._search_run = search
         search.effort = job.effort or search.effort
         search.knobs = {name: int(value) for name, value in job.test.options if name in (job.drawn_knobs or ())}
-        search.execute(job.test)
+        search.execute(with_choices(job.test, search.effort.sizes))
         search.localize(job.skip_localization)
         search.save(self._rerun_and_save)
         return search.result

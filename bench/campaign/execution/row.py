@@ -21,6 +21,7 @@ from splitbrain.reports.model.pass_rule import permits_pass
 from splitbrain.reports.model.record import Doubt, Grade
 from splitbrain.reports.model.run_counts import RunCounts
 
+from ...definition.choices import with_choices
 from ...definition.recorded_walk import with_walk
 from ...definition.test import Requests, Test
 from ...exit_codes import BAD_INPUT, OWN_ERROR, exit_code_for
@@ -170,7 +171,9 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
             test = replace(test, options=self.options)
         if self.plan is not None and self.requests:
             test = with_walk(test, self.plan, self.requests)
-        return test if self.plan is None else replace(test, seed=self.seed, options=self.options, plan=self.plan)
+        if self.plan is not None:
+            test = replace(test, seed=self.seed, options=self.options, plan=self.plan)
+        return with_choices(test, sizes.items())
 
     @property
     def drawn_options(self) -> tuple[tuple[str, str], ...]:

@@ -15,8 +15,6 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from splitbrain.reports.model.reason_codes import CHOSEN_SIZE
-
 from ...storage.file_names import REPORT, SHRUNK_DIR, TEST
 from ...storage.run_directory import run_path
 from ..execution.job import Job
@@ -129,8 +127,6 @@ class ExampleSaver:
         directory = example_directory(self.directory, self.plan, row)
         job = self.plan.job_of(row)
         if "risky-move" in row.doubts:  # Without its control runs, the rerun would be saved as a definite failure.
-            if row.reason_code == CHOSEN_SIZE and not row.effort:
-                return  # A secondary failure does not record the chosen sizes, which those runs need.
             job = replace(job, localizes=True, effort=row.effort or None)
         shrink_seconds = self.shrink_seconds if shrink and not (directory / SHRUNK_DIR / REPORT).exists() else 0.0
         if not job.is_real_time and (shrink_seconds or not (directory / REPORT).exists()):

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from splitbrain.reports.formatting.labels import verdict_name
+from splitbrain.reports.model.run_counts import RunCounts
 
 SIGNIFICANCE_LEVEL: Final = 0.05
 
@@ -22,6 +23,7 @@ class VersionTally:
     passed: int = 0
     others: Counter[str] = field(default_factory=Counter)
     example: Path | None = None
+    tested: RunCounts = field(default_factory=RunCounts)
 
     @property
     def runs(self) -> int:

@@ -11,6 +11,7 @@ today's tests. An entry has *examples*, which are failed runs to rerun, and one 
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cached_property
 
+from msgspec import UNSET
 from msgspec.structs import replace
 
 from ..execution.row import ResultRow
@@ -144,6 +145,7 @@ class DatabaseUpdate:
             failure=row.key,
             origin=row.group_origin,
             failed_at=row.failed_at,
+            needs=(row.tested and row.tested.admin_operations) or UNSET,
             name=row.name,
             sentence=row.sentence,
             test=stored_test(with_plan(campaign.plan.job_of(row).test)),

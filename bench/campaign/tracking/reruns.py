@@ -4,9 +4,9 @@ Suppose that seed 17 lost a write yesterday, and was stored as an *example* of i
 these purposes:
 
     "example"  Run seed 17 again. A pass may mean a fix, or only that an edit has changed the timing.
-    "plan"     So if it passes, run its fault schedule with other seeds.
+    "plan"     So if it passes, run its variations: the same faults at rescaled times, with other seeds.
     "test"     If the example no longer gives a verdict, run the most similar current test instead.
-    "measure"  After today's tests, run each failure's fault schedule with other seeds. The more often it fails, the
+    "measure"  After today's tests, run such variations of each failure. The more often they fail, the
                fewer passes will be needed to confirm a fix. This cannot wait, because the fix removes the bug.
 
 Reruns come in rounds. Each round depends only on earlier rows, so a resumed campaign continues where it stopped. A
@@ -24,8 +24,10 @@ from msgspec.structs import asdict, replace
 from splitbrain.errors import SplitbrainError
 from splitbrain.reports.metrics.search_cost import SearchCost
 
-from ...definition.recorded_walk import repeats_walk, without_walk
+from ...definition.choices import stands_for_walks
+from ...definition.recorded_walk import repeats_walk
 from ...definition.test import Test
+from ...regression.variations import variation
 from ...runner.plan_kind import strategy_name
 from ...runner.preparation import plan_of
 from ...search.strategies import STRATEGIES
@@ -112,10 +114,12 @@ class RerunJobs:
             number = next(self._negative_numbers) * len(tests) + rerun.test_index
             self._pending[number] = rerun
             job = replace(tests[rerun.test_index], number=number, test=rerun.test, coverage=False)
-            if rerun.is_dense:
+            if rerun.is_dense or stands_for_walks(rerun.test):
                 jobs.append(replace(job, localizes=True, effort=SearchCost("dense")))
+            elif rerun.purpose == "test":
+                jobs.append(replace(job, localizes=rerun.test.plan is not None))
             else:
-                jobs.append(replace(job, localizes=rerun.purpose == "test" and rerun.test.plan is not None))
+                jobs.append(replace(job, is_stored=True))
         return jobs
 
 
@@ -199,7 +203,7 @@ def _other_seeds(tracker: FailureTracker) -> Iterator[_Rerun]:
                 yield _Rerun(example.key, "test", test_index, _substitute_test(current, seed, example.test), is_dense)
     else:
         pinned = with_plan(tracker.with_knobs_of(example, example_test))
-        yield from (_with_seed(_Rerun(example.key, "plan", test_index, pinned), seed) for seed in seeds)
+        yield from (_Rerun(example.key, "plan", test_index, variation(pinned, seed)) for seed in seeds)
 
 
 def _substitute_test(test: Test, seed: int, example: Mapping[str, Any]) -> Test:
@@ -221,18 +225,12 @@ def _measurement(campaign: CampaignRun, group: FailureGroup) -> Iterator[_Rerun]
     test = with_plan(job.test)
     index = example.number % len(campaign.plan.tests)
     for offset in range(_round_size(runs)):
-        yield _with_seed(_Rerun(str(example.number), "measure", index, test), FIRST_SEED + runs + offset)
+        yield _Rerun(str(example.number), "measure", index, variation(test, FIRST_SEED + runs + offset))
 
 
 def _measurement_limit(campaign: CampaignRun) -> int:
     """A schedule that rarely fails is given up once it has cost a tenth as many runs as the campaign itself."""
     return campaign.tally.count // 10
-
-
-def _with_seed(rerun: _Rerun, seed: int) -> _Rerun:
-    """A dense walk's recorded times and servers fit only its own seed, so another seed gets new walks."""
-    test = replace(without_walk(rerun.test), seed=seed)
-    return rerun._replace(test=test, is_dense=repeats_walk(rerun.test))
 
 
 def _round_size(done: int) -> int:

@@ -35,7 +35,7 @@ SYSTEM_FIELDS: Final = ("system", "bug", "options", "binaries", "upgrade", "remo
 """These define the system under test. A rerun takes them from the current plan, because a change may be the fix."""
 INCIDENTAL_FIELDS: Final = (
     *("seed", "plan", "binaries", "remote", "planner", "date", "include"),
-    *("open_ended", "time", "operations", "pins_operations", "heal_on_violation"),
+    *("open_ended", "time", "operations", "pins_operations", "heal_on_violation", "chosen"),
 )
 """Tests that differ only in these fields can find the same failures. Much shorter runs count for less."""
 
@@ -100,10 +100,20 @@ class FailureTracker:
             return True
         return self.adapted_test(example.test) is None
 
+    @property
+    def has_unmet_need(self) -> bool:
+        """Whether no rerun of the first example performed one of its administrative operations. No pass counts then."""
+        example = self.tracked.examples[0]
+        counts = [rerun.tested for rerun in self.reruns if rerun.of == example.key and rerun.tested]
+        performed = {name for each in counts for name in each.admin_operations}
+        return bool(counts) and not performed.issuperset(example.needs or ())
+
     def with_reruns(self) -> TrackedFailure:
         """Return the group with the reruns added to its counts. An original seed proves little, and is not counted."""
         reruns = [rerun for rerun in self.reruns if rerun.purpose != "example"]
         passed_purposes = [rerun.purpose for rerun in reruns if rerun.is_conclusive_pass]
+        if self.has_unmet_need:
+            passed_purposes = []
         old_counts = self.tracked.rerun_counts
         new_counts = replace(
             old_counts,
@@ -160,6 +170,8 @@ class FailureTracker:
 
         If there are none and the group `is_stuck`, fall back to the nearest test.
         """
+        if self.has_unmet_need:
+            return []
         test = self.adapted_test(sample.test)
         if test is not None:
             indices = [

@@ -13,6 +13,7 @@ from splitbrain.reports.model.failure import failure_of
 from splitbrain.reports.model.pass_rule import permits_pass
 
 from ...checking.decision import Explanation
+from ...definition.choices import with_choices
 from ...definition.test import Test
 from ...run import RunResult
 from ..refusals import refuses_to_start, refuses_warm_up
@@ -25,12 +26,12 @@ class CrashPointRun(SearchRun):
     """Its `coverage` also reports the failure's crash point and the risky moves that the search should avoid."""
 
     def execute(self, test: Test) -> None:
-        result = self._record_coverage(self._first_run(test))
+        result = self._record_coverage(self._first_run(with_choices(test)))
         # The run itself has decided on an exit at a time skip ("idle"). The server would exit at every later skip.
         if not result.found_by and any(crash.excuse == "idle" for crash in result.record.crashes):
             self._avoid(SKIPPED_TIME.name)
         for risk in RISKS:
-            if result.found_by and risk.came_before_failure(result):
+            if result.found_by and risk.code in result.test.chosen and risk.came_before_failure(result):
                 result = self._assess(result, risk)
         self._conclude(result)
 
@@ -53,16 +54,16 @@ class CrashPointRun(SearchRun):
 
     def _first_run(self, test: Test) -> RunResult:
         """Run the test, falling back to small values if the system does not work with large ones."""
-        if not aim_of(test).enlarges_values:
+        if LARGE_VALUES.code not in test.chosen:
             return self._run(test)
         try:
             result = self._run(test)
         except (ContractError, UsageError) as error:  # Both come before any fault.
             result = self._run(LARGE_VALUES.without(test))
             is_refusal = refuses_to_start(error) or refuses_warm_up(error)
-            self._abandon(LARGE_VALUES, result, Witness.at_startup(error, test), is_permitted=is_refusal or None)
+            self._abandon(LARGE_VALUES, result, Witness.at_startup(error, test), Explanation(is_refusal=is_refusal))
             return result
-        if result.grade == "valid" or not permits_pass(result.record):
+        if result.grade == "valid" or test.requests or not permits_pass(result.record):
             return result
         self._avoid(LARGE_VALUES.name)
         self._notes.append("a run with large values was inconclusive, so the search continues with small values")
@@ -71,15 +72,15 @@ class CrashPointRun(SearchRun):
     def _assess(self, result: RunResult, risk: Risk) -> RunResult:
         """Return a run that shows the failure if it counts. Otherwise return a run without the move, which may fail."""
         self._set_provisional_result(result)
-        assessment = assess_risk(result, risk, self._investigation.control)
-        if not assessment.is_limit:
-            self._investigation.record(assessment.without_move)
-            return assessment.witness
-        self._abandon(risk, result, self._witness(result, assessment.witness), is_permitted=assessment.is_permitted)
-        return assessment.without_move
+        controls = assess_risk(result, risk, self._investigation.control)
+        if controls.limit.is_ruled_out:
+            self._investigation.record(controls.without_move)
+            return controls.witness
+        self._abandon(risk, result, self._witness(result, controls.witness), controls.limit)
+        return controls.without_move
 
-    def _abandon(self, risk: Risk, result: RunResult, witness: Witness, *, is_permitted: bool | None) -> None:
+    def _abandon(self, risk: Risk, result: RunResult, witness: Witness, limit: Explanation) -> None:
         self._avoid(risk.name)
         question = f"the run fails only with {risk.label}: {witness.sentence}; {risk.advice(result.test)}"
         remark = f"This happens only with {risk.label}, and {risk.limit}. The search continues without {risk.label}"
-        self._decide_limit(result, witness, Explanation(risk.code, question, remark, is_permitted))
+        self._decide_limit(result, witness, replace(limit, code=risk.code, question=question, remark=remark))

@@ -14,7 +14,6 @@ from .run import CrashPointRun
 
 class CrashPointInjection(SearchStrategy):
     search_run = CrashPointRun
-    has_risky_moves = True
 
     def applies(self, test: Test) -> bool:
         return first_aim(test) is not None

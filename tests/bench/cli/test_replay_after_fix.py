@@ -11,8 +11,8 @@ import pytest
 from seed_search import failing
 
 from splitbrain import Fault, Request, Test, run, verify
+from splitbrain.bench.regression.stored_test import StoredFailure, run_stored
 from splitbrain.bench.runner.search_command import search_command
-from splitbrain.bench.testing.assessment import assess
 from splitbrain.systems.key_value import KeyValueClient
 from splitbrain.systems.primary_backup.bugs import AnswersFirst
 from splitbrain.systems.raft.system import system as raft
@@ -40,6 +40,10 @@ BLOCKED_WRITE = {
 
 def replay(cli, directory):
     return json.loads(cli("replay", directory, "--json").stdout)
+
+
+def assess(result):
+    return run_stored(result.test, StoredFailure(lambda failure: True))
 
 
 def edit_test(directory, **fields):
@@ -138,7 +142,7 @@ def test_a_fix_that_stops_serving_does_not_pass(cli, monkeypatch):
     monkeypatch.setattr(AnswersFirst, "newest", lambda *_: 1_000)  # Every request now looks outdated.
     replayed = replay(cli, "failed")
     assert (replayed["outcome"], replayed["exit_code"]) == ("inconclusive", 2)
-    with pytest.raises(AssertionError, match="a variant of this test failed"):
+    with pytest.raises(AssertionError, match="a variation of this test failed"):
         verify(test, kept_for="accepted-first")
 
 
@@ -147,9 +151,9 @@ def test_a_request_that_a_slower_fix_leaves_unsent_is_tested():
     requests = [*BLOCKED_WRITE["requests"], Request("read", "x", thread=0, at="510ms")]
     result = run("primary_backup", **BLOCKED_WRITE | {"requests": requests})
     assert len(result.history) == 1
-    assessment = assess(result, lambda failure: True)
+    assessment = assess(result)
     assert assessment.status == "passed"
-    assert [operation.output for operation in assessment.variants[-1].history] == [None, 1]
+    assert [operation.output for operation in assessment.variations[-1].history] == [None, 1]
 
 
 @pytest.mark.slow
@@ -164,12 +168,12 @@ def test_a_system_without_a_liveness_bound_may_lose_a_request_after_the_faults(l
     monkeypatch.setattr(KeyValueClient, "on_invoke", send_unless_lost)
     requests = [Request("write", "x", 1, thread=0, at=0), Request("read", "x", thread=0, at="1s")]
     result = run(WITHOUT_LIVENESS, seed=1, faults="none", time="2s", requests=requests)
-    assert assess(result, lambda failure: True).status == status
+    assert assess(result).status == status
 
 
 def test_a_request_for_any_client_counts_as_served():
     result = run("primary_backup", seed=1, faults="none", requests=[Request("write", "x", 1)])
-    assert assess(result, lambda failure: True).status == "passed"
+    assert assess(result).status == "passed"
 
 
 def test_the_search_for_explicit_requests_has_the_default_size():

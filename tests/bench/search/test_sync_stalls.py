@@ -11,10 +11,10 @@ from traced import needs_tracer
 
 from splitbrain import Fault, Request, Test, run
 from splitbrain.bench.cli.main import run as command
+from splitbrain.bench.regression.variations import shrunk_variations
 from splitbrain.bench.search.coverage_table import CoverageTable
 from splitbrain.bench.search.crash_points.planning import first_aim, with_crash_point_plan
 from splitbrain.bench.search.risky_settings import with_aim
-from splitbrain.bench.testing.variants import variants
 from splitbrain.nemesis.search_tuning import SYNC_STALL_RANGE_NS
 from splitbrain.reports.trace.storage import read_trace
 
@@ -103,6 +103,6 @@ def test_the_report_the_replay_and_the_emitted_test_keep_the_stall(tmp_path, mon
     assert run(emitted["TEST"]).grade == "invalid"
 
     fixed = replace(emitted["TEST"], options=(("design", "waits"),))
-    variant = run(next(variants(fixed)), trials=False)
+    variant = run(next(shrunk_variations(fixed, 0)), trials=False)
     assert not variant.found_by
     assert variant.record.tested.succeeded, "otherwise `verify` skips the emitted test"

@@ -8,8 +8,8 @@ import pytest
 from traced import needs_tracer
 
 from splitbrain import Fault, Request, Test
+from splitbrain.bench.regression.variations import shrunk_variations
 from splitbrain.bench.shrinking.regression_test import _constant, _quoted
-from splitbrain.bench.testing.variants import variants
 
 SAVE, SYNC = 'fopen("data", "w");', 'fclose(file)) err(1, "write");'
 HARMLESS = {
@@ -66,7 +66,7 @@ def test_each_server_takes_the_leaders_place_together_with_its_client():
     cut = Fault(family="partition", shape="isolate", on="n2", at="1s", lasts="1s")
     requests = [Request("write", "x", 1, thread=4, at="1.5s"), Request("read", "x", thread=0, at="3s")]
     kept = Test("compacting_store:system", world="simulated", servers=3, schedule=[cut], requests=requests)
-    others = list(variants(kept))
+    others = list(shrunk_variations(kept, 0))
     assert {each.schedule[0].on for each in others if each.seed == kept.seed} == {"n1", "n2", "n3"}
     for each in others:
         (fault,), (write, read) = each.schedule, each.requests

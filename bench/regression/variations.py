@@ -1,9 +1,11 @@
-"""Variants of a regression test that passed. A harmless change to a server can make the test miss its bug:
+"""Variations of a stored test that passed. A harmless change to a server can make the test miss its bug:
 
-change                 effect                     variant
+change                 effect                     variation
 a file is renamed      the crash point is gone    use the current crash points
 one more random draw   another server leads       permute the servers
-a longer timeout       a fault ends too early     stretch all times, and use different seeds
+a longer timeout       a fault ends too early     stretch all times
+another timer period   a fault misses its window  rescale all times, and use other seeds
+one more message       the scenario falls apart   run the unshrunk test with other seeds, or other dense walks
 
 A *site* is the name of a crash or suspension point. A shrunk test has explicit `requests`, and names its sites in the
 triggers of its `schedule`. A test from a search has a `plan` instead, which names them in `blamed`.
@@ -15,7 +17,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace as changed
 from difflib import get_close_matches
 from itertools import permutations
-from typing import Final
+from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
@@ -24,13 +26,33 @@ from splitbrain.nemesis.fault import Fault, Trigger
 from splitbrain.nemesis.injection.point_kinds import kind_of
 from splitbrain.nemesis.planning.planner import stalls_for
 from splitbrain.nemesis.search_tuning import MAX_CRASH_POINT_FAULTS
+from splitbrain.support.units import MILLISECOND
 
+from ..definition.choices import as_new_walks, stands_for_walks
+from ..definition.recorded_walk import is_reduced, repeats_walk
 from ..definition.test import Test
 from ..run import RunResult
 from ..runner.preparation import resolve
 from ..runner.prepared_run import deploy
+from ..runtimes.registry import runtime_kind_for
 from ..search.risky_settings import Run, with_aim
 
+
+class Counts(NamedTuple):
+    """How many variations a test gets. They are fixed, so that it has the same result on any machine."""
+
+    shrunk: int
+    unshrunk: int
+    dense: int
+
+
+PYTHON_COUNTS: Final = Counts(shrunk=128, unshrunk=24, dense=3)
+EXTERNAL_COUNTS: Final = Counts(shrunk=16, unshrunk=6, dense=0)
+FIRST_SEED: Final = 2_000_000
+"""Far from the seeds of searches, and of a campaign's reruns."""
+SCALES: Final = (0.7, 2.0)
+"""The range of the factors by which times are rescaled."""
+GOLDEN_RATIO: Final = (1 + 5**0.5) / 2
 STRETCHES: Final = (1, 2, 4)
 """Time scale factors for a shrunk test. Each uses a different seed."""
 NEAREST_SITES: Final = 12
@@ -73,14 +95,49 @@ def retargeted_runs(result: RunResult, run: Run) -> Iterator[RunResult]:
         yield run(replace(test, schedule=tuple(schedule)))
 
 
-def variants(test: Test) -> Iterator[Test]:
-    """Yield the test with different seeds. A shrunk test also gets stretched times and permuted servers."""
+def variations(recorded: RunResult) -> Iterator[Test]:
+    """Yield the variations of a run's test."""
+    test = recorded.test
+    counts = EXTERNAL_COUNTS if runtime_kind_for(test).is_expensive else PYTHON_COUNTS
     if test.trace:  # A trace fixes every event.
         return
+    if is_reduced(test):
+        yield from shrunk_variations(test, counts.shrunk)
+        return
+    if repeats_walk(test):
+        yield as_new_walks(test)
+    is_dense = repeats_walk(test) or stands_for_walks(test)
+    for seed in range(FIRST_SEED, FIRST_SEED + (counts.dense if is_dense else counts.unshrunk)):
+        # Every second run keeps the recorded faults. The others draw their own, unless the test lists them.
+        keeps_faults = seed % 2 == 0 and not (is_dense or test.schedule)
+        yield variation(replace(test, plan=recorded.plan) if keeps_faults else test, seed)
+
+
+def variation(test: Test, seed: int) -> Test:
+    """Return the test with another seed, and with its faults and requests at rescaled times.
+
+    Consecutive seeds spread their factors evenly, which hits a periodic window more surely than random factors would.
+    """
+    if repeats_walk(test):  # Its recorded times and servers fit only its own seed.
+        return replace(as_new_walks(test), seed=seed)
+    lowest, highest = SCALES
+    factor = lowest * (highest / lowest) ** (seed * GOLDEN_RATIO % 1)
+    if test.plan is not None:
+        faults = tuple(_rescaled_fault(fault, factor) for fault in test.plan.faults)
+        return replace(test, seed=seed, plan=replace(test.plan, faults=faults))
+    return replace(_stretched(test, factor) if test.requests or test.schedule else test, seed=seed)
+
+
+def shrunk_variations(test: Test, rescaled_count: int) -> Iterator[Test]:
+    """Yield a shrunk test with stretched times and permuted servers, and then with rescaled times."""
     for offset, factor in enumerate(STRETCHES):
-        seeded = replace(test, seed=test.seed + offset)
-        others = _with_other_servers(_stretched(seeded, factor)) if test.requests else [seeded]
-        yield from (variant for variant in dict.fromkeys(others) if variant != test)
+        others = _with_other_servers(_stretched(replace(test, seed=test.seed + offset), factor))
+        yield from (other for other in dict.fromkeys(others) if other != test)
+    # The recorded order of the servers matters if the leader does not depend on the seed, so it gets every second run.
+    orders = [*dict.fromkeys(_with_other_servers(test))]
+    for number in range(rescaled_count):
+        order = test if number % 2 == 0 else orders[number // 2 % len(orders)]
+        yield variation(order, FIRST_SEED + number)
 
 
 def _at_all_crash_points(test: Test, run: Run) -> Iterator[RunResult]:
@@ -109,20 +166,29 @@ def _at_site(fault: Fault, site: str) -> Fault:
     return replace(fault, at=replace(fault.at, type=site, n=1))
 
 
-def _stretched(test: Test, factor: int) -> Test:
-    def longer(fault: Fault) -> Fault:
-        at = fault.at * factor if isinstance(fault.at, int) else replace(fault.at, after=fault.at.after * factor)
-        return replace(fault, at=at, lasts=fault.lasts * factor, by=fault.by * factor)
-
+def _stretched(test: Test, factor: float) -> Test:
+    """Multiply the times of the faults and requests. Timeouts and the length of the run never shrink."""
+    longer = max(1, factor)
     requests = tuple(
-        changed(each, at=each.at and each.at * factor, timeout=each.timeout and each.timeout * factor)
+        changed(each, at=each.at and _scaled(each.at, factor), timeout=each.timeout and _scaled(each.timeout, longer))
         for each in test.requests
     )
-    schedule = tuple(map(longer, test.schedule))
+    schedule = tuple(_rescaled_fault(fault, factor) for fault in test.schedule)
     # A fixed server may no longer respond before its power fails. The client's next request then follows a timeout.
     power_failures = sum(fault.family == "power" for fault in schedule)
-    time = test.time + power_failures * test.timeout
-    return replace(test, time=time * factor, timeout=test.timeout * factor, requests=requests, schedule=schedule)
+    time = _scaled(test.time + power_failures * test.timeout, longer)
+    return replace(test, time=time, timeout=_scaled(test.timeout, longer), requests=requests, schedule=schedule)
+
+
+def _rescaled_fault(fault: Fault, factor: float) -> Fault:
+    at = fault.at
+    at = _scaled(at, factor) if isinstance(at, int) else replace(at, after=_scaled(at.after, factor))
+    return replace(fault, at=at, lasts=_scaled(fault.lasts, factor), by=_scaled(fault.by, factor))
+
+
+def _scaled(time: int, factor: float) -> int:
+    """A very short time does not shrink, because it would be rejected as lacking a unit."""
+    return max(round(time * factor), min(time, MILLISECOND))
 
 
 def _with_other_servers(test: Test) -> Iterator[Test]:

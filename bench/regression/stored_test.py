@@ -1,0 +1,189 @@
+"""Runs a stored test. `replay`, `verify`, `versions` and `shrink` call `run_stored`, so they agree about a fix.
+
+A run's verdict is not enough for that. A shrunk test may have one request during a partition, which a correct system
+must block: the run is inconclusive, but the test passes. And a valid run may only mean that the bug has moved. So a
+failure is gone only if all of this holds:
+
+1. The recorded run does not fail. If the search chose settings for it, a failure gets the search's control runs.
+2. None of its variations fails (variations.py).
+3. These runs have still exercised what the failure needs (needs.py).
+"""
+
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from itertools import chain
+from pathlib import Path
+from typing import Final, Literal
+
+from msgspec.structs import replace as replace_fields
+
+from splitbrain.reports.formatting.text import pluralize
+from splitbrain.reports.model.failure import Failure, failure_of
+from splitbrain.reports.model.pass_rule import permits_pass
+from splitbrain.reports.model.reason_codes import PARTIAL_WORKLOAD
+
+from ..checking.decision import Explanation, Observed, decide
+from ..definition.choices import with_choices
+from ..definition.test import Test
+from ..investigation import Investigation
+from ..run import RunResult, run
+from ..search.risky_settings import Run
+from ..search.strategies import controls_of
+from ..secondary_failures import may_lack_requests
+from ..verdict_guard import VerdictGuard
+from .needs import further_chances, unmet_need
+from .variations import lost_sites, retargeted_runs, variations
+
+SEARCH_AGAIN: Final = "search again with --until-failure"
+
+
+@dataclass(frozen=True)
+class StoredFailure:
+    """The failure that a test guards against.
+
+    Attributes:
+        matches: Recognizes the failure.
+        related_test: The test before shrinking for a shrunk one, and the reverse.
+        needs: The administrative operations that succeeded in the failed run, such as `admin.compact`.
+    """
+
+    matches: Callable[[Failure], bool]
+    related_test: Test | None = None
+    needs: Sequence[str] = ()
+
+
+@dataclass(frozen=True)
+class Assessment:
+    """The result of a stored test.
+
+    Attributes:
+        result: The test's run, or else the first run that does not permit a pass.
+        reason: Why the test is inconclusive.
+        variations: The other runs that permit a pass.
+        lost_trigger: Names a targeted crash or suspension point that no longer exists, or is "".
+    """
+
+    status: Literal["passed", "failed", "inconclusive"]
+    result: RunResult
+    reason: str = ""
+    variations: Sequence[RunResult] = ()
+    lost_trigger: str = ""
+
+    @property
+    def summary(self) -> str:
+        """What was tried, for a test that passed."""
+        if not self.variations:
+            return "the recorded run passes"
+        return f"the recorded run and {pluralize(len(self.variations), 'variation')} pass"
+
+    @property
+    def ignored(self) -> list[str]:
+        """The remarks on the ignored failures of the first run that has any."""
+        return next(([*each.record.ignored] for each in (self.result, *self.variations) if each.record.ignored), [])
+
+
+def run_stored(
+    test: Test,
+    failure: StoredFailure | None = None,
+    *,
+    run_first: Run = run,
+    has_controls: bool = True,
+    runs_dir: Path | None = None,
+    on_variation: Callable[[int], None] = lambda _: None,
+) -> Assessment:
+    """Run a test. If it passes and has a `failure`, search around it. The result is the same on any machine.
+
+    `run_first` makes the recorded run, which gets no control runs unless it `has_controls`. Control runs that explain a
+    failure are saved in `runs_dir`. `on_variation` receives the number of each further run before it starts.
+    """
+    first = run_controlled(test, run_first, runs_dir) if has_controls else run_first(test)
+    if not permits_pass(first.record):
+        return Assessment("failed", first)
+    if failure is None and not lost_sites(first):
+        return _assess_alone(first)
+
+    def run_variation(variation: Test) -> RunResult:
+        on_variation(len(passed) + 1)
+        return run_controlled(variation, run, runs_dir)
+
+    passed: list[RunResult] = []
+    for result in _further_runs(first, failure, run_variation):
+        if not permits_pass(result.record):
+            return Assessment("failed", _with_doubt(result, failure), variations=passed)
+        passed.append(result)
+
+    lost = lost_sites(first)
+    lost_trigger = f"no server reaches {lost[0]!r} anymore" if lost else ""
+    has_other_trigger = any(effect.place for result in (first, *passed) for effect in result.record.effects)
+    problem = "" if has_other_trigger else lost_trigger
+    if problem := problem or unmet_need([first, *passed], failure.needs if failure else ()):
+        return Assessment(
+            "inconclusive", first, f"this test no longer tests for its failure, because {problem}", passed
+        )
+    return Assessment("passed", first, variations=passed, lost_trigger=lost_trigger)
+
+
+def run_controlled(test: Test, run_first: Run, runs_dir: Path | None) -> RunResult:
+    """Run a test, and make the search's control runs if a setting that it chose may have caused a failure."""
+    test = with_choices(test)
+    search_run = controls_of(test)
+    if search_run is None:
+        return run_first(test)
+    runs: list[RunResult] = []
+    results: list[RunResult] = []
+
+    def run_and_keep(each: Test) -> RunResult:
+        runs.append((run if runs else run_first)(each))
+        return runs[-1]
+
+    with VerdictGuard("its rerun", lambda: results and results[-1].found_by) as guard:
+        search_run(run_and_keep, Investigation(), results.append, runs_dir=runs_dir).execute(test)
+    first, last = runs[0], results[-1]
+    is_confirmed = first.found_by and last.found_by and not last.record.doubts
+    is_unchanged = first.grade == last.grade and first.record.ignored == last.record.ignored
+    result = first if is_confirmed or is_unchanged else last  # Only the first run may have a directory.
+    return replace(result, interrupted=result.interrupted or guard.interrupted)
+
+
+def _further_runs(first: RunResult, failure: StoredFailure | None, run_variation: Run) -> Iterator[RunResult]:
+    """Yield the runs around the recorded one, and then those around the related test."""
+    yield from _runs_around(first, run_variation, has_variations=failure is not None)
+    if failure is not None and failure.related_test is not None:
+        related = run_variation(replace_fields(failure.related_test, date=first.test.date))
+        yield related
+        yield from _runs_around(related, run_variation, has_variations=True)
+
+
+def _runs_around(recorded: RunResult, run_variation: Run, *, has_variations: bool) -> Iterator[RunResult]:
+    results = [recorded]
+    retargeted = retargeted_runs(recorded, run_variation) if lost_sites(recorded) else ()
+    varied = map(run_variation, variations(recorded)) if has_variations else ()
+    for result in chain(retargeted, varied):
+        results.append(result)
+        yield result
+    yield from further_chances(results, run_variation)
+
+
+def _assess_alone(result: RunResult) -> Assessment:
+    """Assess the only run of a test that guards against no particular failure."""
+    record = result.record
+    if record.grade == "valid" or (result.test.requests and permits_pass(record, "shrunk test")):
+        return Assessment("passed", result)
+    if record.grade != "unknown" and record.tested and record.tested.succeeded:
+        return Assessment("inconclusive", result, "; ".join((record.sentence, *record.ignored)))
+    return Assessment("failed", result)
+
+
+def _with_doubt(variation: RunResult, guarded: StoredFailure | None) -> RunResult:
+    """A new failure is unconfirmed if the requests that shrinking removed could explain it."""
+    failure = failure_of(variation)
+    if failure is None or (guarded and guarded.matches(failure)) or not may_lack_requests(variation):
+        return variation
+    question = (
+        f"a variation of this test failed: {variation.record.sentence}; if the requests that shrinking removed "
+        "explain this, remove `kept_for` from its regression test to run no variations"
+    )
+    observed = Observed(
+        variation.record.sentence, failure.name, explanations=(Explanation(PARTIAL_WORKLOAD, question),)
+    )
+    return replace(variation, record=decide([observed]).applied_to(variation.record))
