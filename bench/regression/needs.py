@@ -53,17 +53,16 @@ def unmet_need(results: Sequence[RunResult], needs: Iterable[str] = ()) -> str:
         if not any(_serves_after_faults(request.f, result) for result in whole):
             return f"every {request.f} is refused after the faults"
 
-    # For example, the system stops serving after a restart.
-    unchecked = [result for result in results if not permits_pass(result.record, "shrunk test")]
+    unchecked = [result for result in whole if _is_unchecked(result)]
     if len(unchecked) > len(whole) // RUNS_PER_UNCHECKED:
         return f"{len(unchecked)} of its runs are inconclusive: {unchecked[0].record.sentence}"
-    if whole and not shrunk and not any(result.grade == "valid" for result in whole):
+    if whole and not any(result.grade == "valid" for result in results):
         return f"all its runs are inconclusive: {whole[0].record.sentence}"
     return ""
 
 
 def further_chances(results: Sequence[RunResult], run: Run) -> Iterator[RunResult]:
-    """Yield up to four more runs of a shrunk test, while some of its requests remain unserved."""
+    """Yield up to four more runs of a shrunk test, while a request remains unserved or its checker undecided."""
     shrunk = [result for result in results if is_reduced(result.test)]
     for chance in (_with_more_time, _after_faults, _with_retries):
         unanswered = [index for index in _unserved_requests(shrunk) if not _was_refused(index, shrunk)]
@@ -72,9 +71,15 @@ def further_chances(results: Sequence[RunResult], run: Run) -> Iterator[RunResul
             yield result
             if is_reduced(result.test):  # Control runs replace a test whose size the system refuses.
                 shrunk.append(result)
-    if any(_was_refused(index, shrunk) for index in _unserved_requests(shrunk)):
+    has_refusal = any(_was_refused(index, shrunk) for index in _unserved_requests(shrunk))
+    if has_refusal or (shrunk and all(map(_is_unchecked, shrunk))):
         test = shrunk[0].test
         yield run(with_default_sizes(with_workload(test), _refusable_sizes(test)))
+
+
+def _is_unchecked(result: RunResult) -> bool:
+    """Whether a checker could not decide, or the system stopped working, for example after a restart."""
+    return result.grade == "unknown" or not permits_pass(result.record, "shrunk test")
 
 
 def _unserved_requests(shrunk: Sequence[RunResult]) -> list[int]:

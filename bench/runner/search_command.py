@@ -29,9 +29,9 @@ def search_command(failed: Test) -> str:
     test = replace(test, options=options_of_user(test))
     defaults = defaults_of(test.system, test.workload, test.world, test.options)
     sizes = {name: defaults[name] for name in SIZE_FIELDS if test.requests or name in test.chosen}
-    test = replace(test, **sizes)
     if test.requests:
         test = replace(test, requests=(), faults=SWARM, open_ended=True)
+    test = replace(test, **sizes)
     if test.schedule and not is_schedule_file(test.faults):
         test = replace(test, schedule=(), faults=SWARM)
     return f"{command(test)} --until-failure"

@@ -142,7 +142,7 @@ def _report_pass(assessment: Assessment) -> None:
             f"unless your fix removed that code, {SEARCH_AGAIN}"
         )
     elif assessment.variations:
-        _note(f"gone: {assessment.summary}")
+        _note(f"gone: {assessment.summary}; to confirm the fix of a rare bug, {SEARCH_AGAIN}")
     for text in assessment.ignored:
         _note(text)
     record = assessment.result.record

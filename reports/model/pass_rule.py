@@ -15,16 +15,13 @@ TOLERATED: Final[Mapping[tuple[Scope, ...], tuple[str, ...]]] = {
     ("series", "campaign", "shrunk test"): (
         *("no-fault-effect", "no-fault-tested", "no-partition-tested", "no-operation-under-faults"),
     ),
-    # The clients achieved too little. That is normal if a shrunk test has only one request, during a partition.
+    # The clients achieved too little. That is normal if a shrunk test has no final read, or only one blocked request.
     ("campaign", "shrunk test"): (
         *("no-success", "operation-never-succeeded", "few-successes", "few-successes-under-faults"),
-        *("no-write", "no-write-before-recovery", "no-thread-suspended", "nothing-to-check"),
+        *("no-write", "no-write-before-recovery", "no-thread-suspended", "nothing-to-check", "checker-limit"),
     ),
-    # A part of the run went unchecked.
-    ("campaign",): (
-        *("stopped-serving", "partly-stopped-serving", "unread-keys", "majority-unavailable"),
-        *("checker-limit", "overloaded"),
-    ),
+    # The system may have stopped working.
+    ("campaign",): ("stopped-serving", "partly-stopped-serving", "unread-keys", "majority-unavailable", "overloaded"),
 }
 """The reason codes that may be tolerated, by the scopes that do so. docs/reference/results.md shows this table."""
 

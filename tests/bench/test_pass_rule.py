@@ -40,7 +40,7 @@ def campaign_with_known(name):
         ("vacuous", "no-success", (), ["campaign", "shrunk test"]),
         ("unknown", "nothing-to-check", (), ["campaign", "shrunk test"]),
         ("vacuous", "stopped-serving", (), ["campaign"]),
-        ("unknown", "checker-limit", (), ["campaign"]),
+        ("unknown", "checker-limit", (), ["campaign", "shrunk test"]),
         ("unknown", "checker-error", (), []),
         ("unknown", "skipped-time", (), []),
         *((grade, "full-moon", (), []) for grade in ("unknown", "vacuous", "inert")),

@@ -19,6 +19,7 @@ from splitbrain.errors import ContractError
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.search_cost import RunKind
 
+from ...definition.choices import with_choices
 from ...definition.test import Test, run_id
 from ...search.coverage_table import CoverageTable, key_of, read_table, write_tables
 from ...search.crash_points.planning import is_traced
@@ -85,7 +86,7 @@ class SearchJobs:
                 raise
             return job  # The system cannot be deployed with these values, which the job's row will report.
         return replace(
-            _with_test(job, planned_run.test),
+            _with_test(job, with_choices(planned_run.test, planned_run.effort.sizes)),
             effort=planned_run.effort,
             localizes=planned_run.needs_search_run,
             skip_localization=planned_run.skip_localization,

@@ -15,6 +15,9 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from splitbrain.reports.model.reason_codes import CHOSEN_SIZE
+
+from ...definition.choices import chosen_sizes
 from ...storage.file_names import REPORT, SHRUNK_DIR, TEST
 from ...storage.run_directory import run_path
 from ..execution.job import Job
@@ -127,6 +130,8 @@ class ExampleSaver:
         directory = example_directory(self.directory, self.plan, row)
         job = self.plan.job_of(row)
         if "risky-move" in row.doubts:  # Without its control runs, the rerun would be saved as a definite failure.
+            if row.reason_code == CHOSEN_SIZE and not chosen_sizes(job.test):
+                return  # A secondary failure of release 0.11 does not record the sizes that those runs need.
             job = replace(job, localizes=True, effort=row.effort or None)
         shrink_seconds = self.shrink_seconds if shrink and not (directory / SHRUNK_DIR / REPORT).exists() else 0.0
         if not job.is_real_time and (shrink_seconds or not (directory / REPORT).exists()):

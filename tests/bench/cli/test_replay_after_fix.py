@@ -153,7 +153,7 @@ def test_a_request_that_a_slower_fix_leaves_unsent_is_tested():
     assert len(result.history) == 1
     assessment = assess(result)
     assert assessment.status == "passed"
-    assert [operation.output for operation in assessment.variations[-1].history] == [None, 1]
+    assert [None, 1] in ([operation.output for operation in each.history] for each in assessment.variations)
 
 
 @pytest.mark.slow

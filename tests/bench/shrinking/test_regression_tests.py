@@ -81,7 +81,7 @@ def test_an_emitted_string_literal_has_the_original_value(text):
 
 def test_an_emitted_test_uses_the_keywords_of_the_manual():
     test = Test("raft", seed=1, mode="real", fail_on="linearizable")
-    source = _constant("TEST", test, indent=0)
+    source = _constant("TEST", test, Path())
     assert 'mode="real"' in source
     assert 'fail_on="linearizable"' in source
     namespace = {"Test": Test, "system": "raft"}
