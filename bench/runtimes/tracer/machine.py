@@ -41,6 +41,8 @@ class Machine:
         self.up = False
         self.exit_code: int | None = None
         """The exit code of a program that exited without `kill`."""
+        self.bug_signal = 0
+        """The first signal such as SIGSEGV of which any of its processes has died since the last `kill`."""
         self.clock_read_ns = CLOCK_READ_NS
         self.starts = 0
         """How many programs it has started."""
@@ -115,6 +117,7 @@ class Machine:
         self._loop.kill(self.number)
         self.up = False
         self.exit_code = None
+        self.bug_signal = 0
 
     def release(self) -> list[StoppedProcess]:
         """Permanently stop the processes so that a debugger can attach, and return them."""
@@ -181,6 +184,7 @@ class Machine:
     def end_slice(self, reply: "Reply", lasts: int) -> None:
         result = Slice.of(reply)
         self.exit_code = result.code
+        self.bug_signal = self.bug_signal or result.bug_signal
         if result.forced or result.remarks:
             self._simulation.record_remarks(self.name, result)
         if self.file_calls is not None:

@@ -2,8 +2,8 @@
 from collections.abc import Callable
 from typing import NoReturn, Protocol, TypeAlias, final, type_check_only
 
-Reply: TypeAlias = tuple[int, int, int, int, bool, bool, bool, bytes, bytes]
-"""The fields of `Reply` in server.hpp: time, next, status, slice end, three flags, output and warnings."""
+Reply: TypeAlias = tuple[int, int, int, int, bool, bool, bool, int, bytes, bytes]
+"""The fields of `Reply` in server.hpp: time, next, status, slice end, three flags, bug signal, output and warnings."""
 End: TypeAlias = tuple[int, int, int, int, int, int | None]
 """A connection end: its number, host, port, descriptor (which the loop takes over), wire and machine."""
 

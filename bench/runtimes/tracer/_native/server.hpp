@@ -30,7 +30,7 @@ struct Reply {
     int64_t status = -1;          // the wait status, once a program has exited
     SliceEnd slice_end = SliceEnd::none;
     int16_t is_closed = false, was_preempted = false;  // `is_closed` refers to the node's standard output
-    int32_t has_written = false;                       // whether it changed a file
+    int16_t has_written = false, bug_signal = 0;       // whether it changed a file; see `Node::bug_signal`
     Word output_size = 0, warnings_size = 0, woken_size = 0;
 };
 
@@ -114,6 +114,7 @@ private:
         shared_wakes.clear();
         has_changed_file = false;
         Time next = advance(node, request.time, request.wall_origin);
+        bool is_idle = next > node.time;
         end_line_slice();
         hand_over_options(node);  // Send changed socket options to the bench.
         node.load.add_sent(node.sent);
@@ -124,6 +125,8 @@ private:
         for (const std::string& warning : std::exchange(node.warnings, {})) warnings += warning + "\n";
         Reply reply{node.time, next, node.status.value_or(-1), take_slice_end(node), !node.output, node.was_preempted};
         reply.has_written = has_changed_file;
+        // Wait for the parent's reaction, so that a shell's exit code 139 is in the same reply as its child's signal.
+        if (is_idle || reply.slice_end != SliceEnd::none) reply.bug_signal = std::exchange(node.bug_signal, 0);
         return encode_reply(reply, std::exchange(node.pending_output, {}), warnings, woken_by(node));
     }
 

@@ -150,7 +150,7 @@ private:
 
     static bool is_notable(const Reply& reply) {
         return reply.status >= 0 || reply.slice_end != SliceEnd::none || reply.was_preempted || reply.has_written ||
-               !reply.warnings.empty();
+               reply.bug_signal || !reply.warnings.empty();
     }
 
     Time time_of(const Machine& machine) const { return machine.clock.read(timers_.now()); }

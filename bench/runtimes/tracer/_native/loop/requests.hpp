@@ -14,7 +14,7 @@ struct Reply : tracer::Reply {
     // Convert to a Python tuple (`Reply` in ../_tracer.pyi).
     Ref fields() const {
         return tuple_of(time, next, status, int64_t(slice_end), bool(is_closed), bool(was_preempted), bool(has_written),
-                        std::string_view(output), std::string_view(warnings));
+                        int64_t(bug_signal), std::string_view(output), std::string_view(warnings));
     }
 };
 
