@@ -104,7 +104,7 @@ def drive(
                 return Ending(can_resume=True)
             if runner.has_final_state and (findings := runtime.findings()):
                 runner.end(runtime.now)
-                return Ending(findings=findings)
+                return _finish(runner, runtime, findings)
             for action in runner.next(runtime.now):
                 runtime.perform(action)
             wake = runner.wake
@@ -120,7 +120,8 @@ def drive(
                 live_checker.stop(runtime.now)
             if progress is not None:
                 progress(Progress(runner.phase, runtime.now, runner.operations))
-        return Ending(findings=runtime.findings() if runner.done and runner.has_final_state else ())
+        if runner.done:
+            return _finish(runner, runtime, runtime.findings() if runner.has_final_state else ())
     except KeyboardInterrupt:
         return Ending(INTERRUPTED_BY_USER)
     except OverloadError as error:
@@ -140,6 +141,12 @@ def drive(
             raise ContractError(f"before any fault, {message_with_line(error)}") from None
         runner.handle(crash_of(error), runtime.now)
     return Ending()
+
+
+def _finish(runner: Runner, runtime: Runtime, findings: Sequence[Finding]) -> Ending:
+    for crash in runtime.last_crashes():
+        runner.handle(crash, runtime.now)
+    return Ending(findings=findings)
 
 
 def _stops_at_symptoms(prepared: PreparedRun) -> bool:

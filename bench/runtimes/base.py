@@ -11,7 +11,7 @@ from splitbrain.nemesis.injection.interface import Injector
 from splitbrain.nemesis.injection.packet_count import PacketCount
 from splitbrain.nemesis.injection.thread_suspender import ThreadSuspender
 
-from .actions import Action, Arm, CountPackets, Discard, Heal, Inject, Invoke, TrackCrashPoints, Undo
+from .actions import Action, Arm, CountPackets, Crashed, Discard, Heal, Inject, Invoke, TrackCrashPoints, Undo
 from .activity import Activity
 from .assertions.collector import Collector
 
@@ -48,6 +48,9 @@ class BaseRuntime(Generic[AnyInjector]):
 
     def activity(self) -> Activity:
         return Activity()
+
+    def last_crashes(self) -> Sequence[Crashed]:
+        return ()
 
     def perform(self, action: Action) -> None:
         """Execute an action now. The next `advance` returns any resulting events."""

@@ -23,7 +23,7 @@ from splitbrain.reports.trace.steps import RecordedSteps
 from splitbrain.reports.traffic.observations import FileCall
 from splitbrain.reports.traffic.transfer import Disconnect, Transfer
 
-from .actions import Action, RuntimeEvent
+from .actions import Action, Crashed, RuntimeEvent
 from .activity import Activity
 from .file_usage import FileUsage
 
@@ -147,6 +147,9 @@ class Runtime(Protocol):
 
     def findings(self) -> Sequence[Finding]:
         """Return the violations that remain after the final requests. Liveness probes may still follow."""
+
+    def last_crashes(self) -> Sequence[Crashed]:
+        """Return the crashes that `advance` has not returned. Called once, at the end: servers may stop responding."""
 
     def record(self) -> RuntimeRecord:
         """Return the runtime's observations. Called after its context has exited."""
