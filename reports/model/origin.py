@@ -7,6 +7,8 @@ import msgspec
 from msgspec.structs import replace
 
 from splitbrain.checkers.models.stale_or_lost import STALE, UNDECIDED
+from splitbrain.nemesis.family import FAMILIES
+from splitbrain.nemesis.injection.expected_exits import DISK_STALL
 
 CRASH: Final = "crash"
 LIVENESS: Final = "liveness"
@@ -14,6 +16,13 @@ BUG_SIGNALS: Final = (signal.SIGSEGV, signal.SIGILL, signal.SIGFPE)
 """The signals with which no server exits deliberately."""
 SHELL_SIGNAL_OFFSET: Final = 128
 """If a signal ends a program, the script that started it exits with this code plus the signal's number."""
+INTERRUPTIONS: Final = ("KeyboardInterrupt", "CancelledError")
+"""The exceptions with which a correct server may end after its stop signal."""
+
+ROUTINE: Final = "routine"
+"""Explains the exit of a server that need not run: it joins, leaves, has a restart policy, or was told to stop."""
+SHUTDOWN: Final = "shutdown"
+"""Explains an error code after the stop signal."""
 
 
 class Origin(msgspec.Struct, frozen=True, omit_defaults=True, order=True):
@@ -42,7 +51,10 @@ class Origin(msgspec.Struct, frozen=True, omit_defaults=True, order=True):
     @property
     def is_bug_signal(self) -> bool:
         """Whether a process died of one of the `BUG_SIGNALS`."""
-        return any(self.error in (each.name, exit_name(SHELL_SIGNAL_OFFSET + each)) for each in BUG_SIGNALS)
+        return self.died_of(*BUG_SIGNALS)
+
+    def died_of(self, *signals: int) -> bool:
+        return any(self.error in (exit_name(-each), exit_name(SHELL_SIGNAL_OFFSET + each)) for each in signals)
 
     @property
     def is_ordinary_exit(self) -> bool:
@@ -61,9 +73,15 @@ class Origin(msgspec.Struct, frozen=True, omit_defaults=True, order=True):
 
 
 def may_excuse(excuse: str, origin: Origin | None) -> bool:
-    """Return whether this fault type can explain an exit. Only corrupted files explain a signal such as SIGSEGV."""
-    is_bug_signal = origin is not None and origin.is_bug_signal
-    return excuse == "corruption" if is_bug_signal else bool(excuse)
+    """Return whether `excuse`, such as a fault type, can explain an exit. An unlisted excuse explains none."""
+    origin = origin or Origin(CRASH)
+    if origin.is_bug_signal:
+        return excuse == "corruption"
+    if excuse == SHUTDOWN:
+        exception = origin.reason.partition(":")[0]
+        has_stack_trace = origin.file and not exception.endswith(INTERRUPTIONS)
+        return not (has_stack_trace or origin.died_of(signal.SIGABRT, signal.SIGBUS))
+    return excuse in (ROUTINE, DISK_STALL, *FAMILIES)
 
 
 def exit_name(code: int) -> str:
