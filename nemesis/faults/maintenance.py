@@ -10,14 +10,21 @@ from .fault_type import SWARM, Injection, server_count
 from .stops import Termination
 
 
-class Deploy(Termination):
+class GracefulRestart(Termination):
+    has_separate_limit = True
+
+    def is_busy(self, unit: Unit, run: Injection) -> bool:
+        """Wait for the shutdown, so that a short fault does not become a kill."""
+        return any(map(require(run.primitives.shutdowns, self.name).is_shutting_down, unit.nodes))
+
+
+class Deploy(GracefulRestart):
     name = "deploy"
     summary = "graceful restart: a server gets SIGTERM and its grace period, then restarts (external servers only)"
     count_labels = ("node deployed", "nodes deployed")
     primitive = Primitive.SHUTDOWNS
     groups = (SWARM,)
     first_planner = 9
-    has_separate_limit = True
 
     def is_tolerated(self, tolerance: Tolerance, model: FaultModel) -> bool:
         return model.foreign and super().is_tolerated(tolerance, model)
@@ -28,17 +35,12 @@ class Deploy(Termination):
     def refusal(self, model: FaultModel) -> str:
         return "" if model.foreign else self.primitive.value
 
-    def is_busy(self, unit: Unit, run: Injection) -> bool:
-        """Wait for the shutdown, so that a short deploy does not become a kill."""
-        return any(map(require(run.primitives.shutdowns, self.name).is_shutting_down, unit.nodes))
 
-
-class Upgrade(Termination):
+class Upgrade(GracefulRestart):
     name = "upgrade"
     summary = "rolling upgrade: servers restart one by one with a new version (external programs only; use --upgrade)"
     count_labels = ("node upgraded", "nodes upgraded")
     primitive = Primitive.UPGRADES
-    has_separate_limit = True
     waits_for_all_servers = True
 
     def is_tolerated(self, tolerance: Tolerance, model: FaultModel) -> bool:

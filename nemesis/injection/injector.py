@@ -188,22 +188,22 @@ class FaultInjector:
         return any(type_of(unit.fault.family).is_busy(unit, self._injection) for unit in self._active.values())
 
     def exited(self, name: str, *, may_be_watchdog: bool = False) -> str:
-        """Handle a server that exited without being killed. Return the fault family that explains the exit, or "".
+        """Handle a server that exited without being killed. Return the result of `explain_exit`.
 
         The server restarts after a short delay if the exit is explained, and otherwise at `heal`. A server with a
         corrupted file stays down, because it would find the same corruption again.
-
-        `may_be_watchdog` means that the exit may be deliberate. A hanging sync then explains it, as `DISK_STALL`.
         """
         self._servers.kill(name, "kill")
         self._role_log.record(self._time.now, name, "")
-        if self.is_damaged(name):
-            return "corruption"
-        if may_be_watchdog and self._lifecycle.has_hanging_sync(name):
-            return DISK_STALL  # The server restarts when the power failure ends.
-        family = self.exit_ignore_reason(name)
-        self._lifecycle.mark_exited(name, restarts_soon=bool(family))
-        return family
+        excuse = self.explain_exit(name, may_be_watchdog=may_be_watchdog)
+        if not self.is_damaged(name) and excuse != DISK_STALL:  # After a disk stall, the power failure restarts it.
+            self._lifecycle.mark_exited(name, restarts_soon=bool(excuse))
+        return excuse
+
+    def explain_exit(self, name: str, *, may_be_watchdog: bool) -> str:
+        """Like `exit_ignore_reason`, but a hanging sync explains an exit that may be deliberate, as `DISK_STALL`."""
+        is_stalled = may_be_watchdog and self._lifecycle.has_hanging_sync(name) and not self.is_damaged(name)
+        return DISK_STALL if is_stalled else self.exit_ignore_reason(name)
 
     def is_damaged(self, name: str) -> bool:
         """Return whether `corruption` hit the server. It may then exit, which is better than returning wrong data."""

@@ -113,9 +113,15 @@ class CompatFlags(Struct, frozen=True):
     """Whether a simulated server's crash is handled when it occurs, instead of after the next response or fault."""
     seeds_openssl: bool = True
     """Whether OpenSSL's random numbers in a Python server depend only on the seed, and not on heap addresses."""
+    upgrades_gracefully: bool = True
+    """Whether an upgrade uses a server's stop signal and grace period, instead of SIGTERM and the fault's duration."""
+    records_exits_at_once: bool = True
+    """Whether a crash that needs no restart is recorded when it occurs, instead of when the server's processes end."""
 
 
-_PLANNER_8: Final = CompatFlags(
+_PLANNER_9: Final = CompatFlags(upgrades_gracefully=False, records_exits_at_once=False)
+_PLANNER_8: Final = replace(
+    _PLANNER_9,
     seeds_openssl=False,
     has_dense_search=False,
     has_strict_http=False,
@@ -190,6 +196,7 @@ FLAGS_BY_PLANNER: Final = {
     6: _PLANNER_6,
     7: _PLANNER_7,
     8: _PLANNER_8,
-    9: CompatFlags(),
+    9: _PLANNER_9,
+    10: CompatFlags(),
 }
 """The flags for each planner version."""

@@ -1,11 +1,12 @@
 """Stores with administrative operations. The docstrings of their servers in maintained/ describe the planted bugs."""
 
 import shlex
+import signal
 import subprocess
 import sys
 import time
 
-from splitbrain import Group, Http, Tolerance, store
+from splitbrain import Group, Http, Lines, Tolerance, store
 
 PYTHON = f"{shlex.quote(sys.executable)} -S -B"
 REQUESTS = {"write": "PUT /kv/{key} {value}", "read": "GET /kv/{key}"}
@@ -86,3 +87,17 @@ aborts_on_sigterm = with_sigterm_handler("kill -ABRT $$")
 ignores_sigterm = with_sigterm_handler("")
 fails_on_sigterm = with_sigterm_handler("exit 3")
 crashes_on_sigterm = with_sigterm_handler("kill -SEGV $$")
+
+
+def interrupted_store(ending):
+    return store(
+        f"{PYTHON} maintained/interrupted_store.py {{address}} {ending}",
+        client=Lines(write="SET {key} {value}", read="GET {key}", ok="OK", missing="NONE"),
+        port=7000,
+        groups={"n": Group(1, stop_signal=signal.SIGINT)},
+    )
+
+
+dies_of_sigint, exits_on_sigint, cancels_on_sigint, raises_on_sigint = map(
+    interrupted_store, ("die", "exit", "cancel", "bug")
+)

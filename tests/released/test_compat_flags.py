@@ -54,6 +54,7 @@ RUNS = {
     "rates_bodies": "http",
     "reads_each_server": "set",
     "reads_every_key": "../../0.1/runs/04-raft-valid",
+    "records_exits_at_once": "deploy",
     "repeats_final_reads": "flaky",
     "reports_aborts": "app-7",
     "requires_every_server": "unread-server",
@@ -70,6 +71,7 @@ RUNS = {
     "tests_after_recovery": "app-4",
     "tracks_file_copies": "machine-7",
     "triggers_select_roles": "role-trigger",
+    "upgrades_gracefully": "upgrade",
     "verifies_probe_writes": "../../0.3/runs/03-mvcc-snapshot-valid",
     "waits_for_blackout": "blackout",
 }

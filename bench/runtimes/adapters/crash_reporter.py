@@ -1,10 +1,13 @@
-"""Decides whether a server's exit or failed start is a crash, and reports it to the runner."""
+"""Records the exits and failed starts of servers, each with its possible explanation.
+
+Every exit passes through `CrashReporter.record`: when it is noticed, or at the latest before its code is discarded.
+"""
 
 from collections.abc import Callable
-from signal import SIGABRT, SIGBUS
 
+from splitbrain.nemesis.injection.expected_exits import DISK_STALL
 from splitbrain.nemesis.injection.injector import FaultInjector
-from splitbrain.reports.model.origin import SHELL_SIGNAL_OFFSET, Origin, may_excuse
+from splitbrain.reports.model.origin import CRASH, ROUTINE, SHELL_SIGNAL_OFFSET, SHUTDOWN, Origin, may_excuse
 
 from ..actions import Crashed, HostLost, RuntimeEventQueue
 from ..crash import CrashError, describe_exit_code, has_failed_in_solution, origin_of_exit
@@ -29,7 +32,7 @@ class CrashReporter:
         on_corrupt_server_exit: Callable[[], None],
     ) -> None:
         self.has_crashed = False
-        """True after a crash that no fault explains."""
+        """True once a server is down after a crash that no fault explains."""
         self._backend = backend
         self._events = events
         self._injector = injector
@@ -38,55 +41,59 @@ class CrashReporter:
         self._on_corrupt_server_exit = on_corrupt_server_exit
 
     def check(self, server: Server) -> None:
-        """Report the server if it has exited unexpectedly, or if its host is unreachable."""
-        name = server.name
+        """Report the server if a process has exited, or if its host is unreachable."""
         if server.unreachable and not server.lost:
             self._report_lost_server(server, server.unreachable)
-        if (code := server.crash_exit_code) is not None:
-            tail = log_tail(server)
-            diagnosis = "; ".join((tail, *self._backend.describe_unsupported_features({name: server})))
-            details = f", {describe_exit_code(code)}: {diagnosis}{self._diagnostics.job_advice(code)}"
-            origin = server.crash_origin()
-            may_be_watchdog = self._may_have_watchdog(server) and not origin.is_bug_signal
-            self._report_crash(server, f"{name} exited unexpectedly", origin, details, may_be_watchdog)
+        if server.must_run or self._backend.config.test.rules.records_exits_at_once:
+            self.record(server)
 
-    def report_bug_signal(self, server: Server, code: int) -> None:
-        """A restart policy declares that a server may exit, but not with a signal such as SIGSEGV."""
-        if origin_of_exit(code, server.log, server.log_start_offset).is_bug_signal:
-            self._report_exit(server, code, "exited unexpectedly")
-
-    def report_failed_shutdown(self, server: Server, code: int) -> None:
-        """Many servers exit with an error code after a stop signal, but none aborts by design."""
-        has_aborted = any(code in (-signal, SHELL_SIGNAL_OFFSET + signal) for signal in (SIGABRT, SIGBUS))
-        is_unexplained_abort = has_aborted and not self._injector.exit_ignore_reason(server.name)
-        if is_unexplained_abort or origin_of_exit(code, server.log, server.log_start_offset).is_bug_signal:
-            self._report_exit(server, code, "crashed while shutting down")
+    def record(self, server: Server) -> None:
+        """Report the server's new exits. Of a child process, only a bug signal counts: its parent handles the rest."""
+        code, signal = server.exit_code, server.bug_signal
+        if signal and code not in (-signal, SHELL_SIGNAL_OFFSET + signal):
+            self._record_exit(server, -signal, f"a process of {server.name} crashed", is_down=False)
+        if code is not None:
+            event = "exited unexpectedly" if server.log_stop_offset is None else "crashed while shutting down"
+            self._record_exit(server, code, f"{server.name} {event}", is_down=server.must_run)
 
     def handle_failed_start(self, server: Server, message: str, *, is_healing: bool) -> None:
         """Raise CrashError, unless the server fails during a heal because of a fault or an unreachable host.
 
         At the first start, that error blames the setup. A panic in a lab's solution is reported as a crash instead.
         """
-        exited_in_first_start = server.crash_exit_code is not None and not is_healing
-        if exited_in_first_start and has_failed_in_solution(server.log, server.log_start_offset, server.lab):
+        code, since = server.crash_exit_code, server.log_start_offset
+        if code is not None and not is_healing and has_failed_in_solution(server.log, since, server.lab):
             self.check(server)
             return
-        origin = server.crash_origin()
+        origin = Origin(CRASH, error="not ready") if code is None else origin_of_exit(code, server.log, since)
         is_explained = may_excuse(self._injector.exit_ignore_reason(server.name), origin)
         if not (is_healing and (server.unreachable or is_explained)):
             raise CrashError(message, origin, server.name, last_log_lines(server))
+        server.recorded_exits.add(code)
         if self._injector.is_damaged(server.name):  # A fault has corrupted its files.
-            self._report_crash(server, message, origin)
+            self._report(server, message, origin, is_down=True)
         else:
             self._report_lost_server(server, message)
 
-    def _report_exit(self, server: Server, code: int, event: str) -> None:
-        """Report a crash of a server that will restart anyway."""
-        if not self._injector.is_damaged(server.name):
-            origin = origin_of_exit(code, server.log, server.log_start_offset)
-            details = f", {describe_exit_code(code)}: {log_tail(server)}"
-            log = last_log_lines(server)
-            self._events.append(Crashed(server.name, f"{server.name} {event}", details=details, origin=origin, log=log))
+    def _record_exit(self, server: Server, code: int, sentence: str, *, is_down: bool) -> None:
+        """`is_down` means that the server had to keep running, and that nothing restarts it."""
+        if code in server.recorded_exits and not is_down:
+            return
+        server.recorded_exits.add(code)
+        origin = origin_of_exit(code, server.log, server.log_stop_offset or server.log_start_offset)
+        if is_down or not may_excuse(SHUTDOWN if server.has_failed_shutdown else ROUTINE, origin):
+            limits = self._backend.describe_unsupported_features({server.name: server})
+            diagnosis = "; ".join((log_tail(server), *limits)) + self._diagnostics.job_advice(code)
+            self._report(server, sentence, origin, f", {describe_exit_code(code)}: {diagnosis}", is_down=is_down)
+
+    def _report(self, server: Server, sentence: str, origin: Origin, details: str = "", *, is_down: bool) -> None:
+        name = server.name
+        explain = self._injector.exited if is_down else self._injector.explain_exit
+        excuse = explain(name, may_be_watchdog=self._may_have_watchdog(server) and may_excuse(DISK_STALL, origin))
+        self.has_crashed |= is_down and not excuse
+        self._events.append(Crashed(name, sentence, excuse, details=details, origin=origin, log=last_log_lines(server)))
+        if self._injector.is_damaged(name):
+            self._on_corrupt_server_exit()
 
     def _may_have_watchdog(self, server: Server) -> bool:
         """Without a declaration, allow for a watchdog only if the search chose the disk stalls, and not the user."""
@@ -95,17 +102,6 @@ class CrashReporter:
         if declared is not None:
             return declared
         return test.rules.stalls_syncs and test.plan is not None and test.plan.aim is not None
-
-    def _report_crash(
-        self, server: Server, sentence: str, origin: Origin, details: str = "", may_be_watchdog: bool = False
-    ) -> None:
-        name = server.name
-        ignore_reason = self._injector.exited(name, may_be_watchdog=may_be_watchdog)  # "" if the exit is a failure
-        self.has_crashed |= not ignore_reason
-        log = last_log_lines(server)
-        self._events.append(Crashed(name, sentence, ignore_reason, details=details, origin=origin, log=log))
-        if self._injector.is_damaged(name):
-            self._on_corrupt_server_exit()
 
     def _report_lost_server(self, server: Server, reason: str) -> None:
         server.lost = True

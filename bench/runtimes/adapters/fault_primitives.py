@@ -54,9 +54,9 @@ class DatabaseSupervisor(Supervisor[Server]):
     def kill(self, name: str, family: Family) -> None:
         if family == "members":
             self.members.remove(name)
-        elif family == "deploy":
+        elif family in ("deploy", "upgrade"):
             self._stop_throttling(name)
-            self._shutdowns.begin(name)
+            self._shutdowns.begin(name, family)
         else:
             self._shutdowns.conclude(name, is_interrupted=True)
             super().kill(name, family)

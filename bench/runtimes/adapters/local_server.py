@@ -4,6 +4,7 @@ import shutil
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
+from splitbrain.nemesis.family import Family
 from splitbrain.nemesis.loss import Loss
 from splitbrain.systems.database import Adapter, Site
 
@@ -46,8 +47,6 @@ class LocalServer(Server):
         self._register_pid = register_pid
         self._processes = ServerProcesses(f"{site.directory}/", log)
         self._assertions = AssertionFiles(site.name, site.directory.parent, deliver)
-        self._pids: list[int] = []
-        """The processes that its commands have started."""
         self._outage: Outage | None = None
 
     def prepare(self) -> None:
@@ -58,8 +57,6 @@ class LocalServer(Server):
         self.site.directory.mkdir()
 
     def start_processes(self) -> None:
-        if self._pids:  # After an upgrade or a deploy: the shutdown period is over.
-            self.end_processes()
         prefix = (*(self.interceptor.prefix if self.interceptor else ()), *self._prefix)
         prefix += user_prefix(self.database, self.site)
         self.commands = commands_of(self.database, self.site)
@@ -67,16 +64,13 @@ class LocalServer(Server):
         environment = together(environment_of(self.database, self.site), *shims)  # Joins LD_PRELOAD lists.
         for command in self.commands:
             variables = self._assertions.assign_file() | environment
-            self._pids = self._processes.start([[*prefix, *command]], variables, self.site.directory)
-        for pid in self._pids:
-            self._register_pid(pid)
+            self._register_pid(self._processes.start([*prefix, *command], variables, self.site.directory))
 
     def shut_down_processes(self, signal: int) -> bool:
         return self._processes.terminate(signal)
 
-    def end_processes(self) -> None:
+    def kill_processes(self, family: Family) -> None:
         self._processes.kill()
-        self._pids = []
         self._assertions.end()
 
     def read_assertions(self) -> None:
@@ -94,6 +88,10 @@ class LocalServer(Server):
     @property
     def exit_code(self) -> int | None:
         return self._processes.exit_code
+
+    @property
+    def bug_signal(self) -> int:
+        return self._processes.bug_signal
 
     def listens_at(self) -> list[str]:
         return listening_endpoints(process.pid for process in self.processes())

@@ -9,7 +9,7 @@ from .server import Server
 def log_summary(server: Server, *, show_path: bool) -> str:
     """Return hints about the server's command, followed by the end of its log since its last start."""
     text = "It has written nothing"
-    if server.log.exists() and server.log.stat().st_size > server.log_start_offset:
+    if server.log_size > server.log_start_offset:
         source = f" (from {server.log})" if show_path else ""
         text = log_tail(server) + source
     return ". ".join((*server.hints(), text))

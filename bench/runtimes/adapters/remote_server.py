@@ -9,6 +9,7 @@ from typing import Final
 import msgspec
 
 from splitbrain.errors import ContractError
+from splitbrain.nemesis.family import Family
 from splitbrain.systems.database import Adapter, Site
 
 from ..assertions.files import Deliver
@@ -88,7 +89,7 @@ class RemoteServer(Server):
     def start_processes(self) -> None:
         self.request("start")
 
-    def end_processes(self) -> None:
+    def kill_processes(self, family: Family) -> None:
         self.request("kill")
 
     def send_stop_signal(self) -> bool:

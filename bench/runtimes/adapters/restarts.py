@@ -38,19 +38,12 @@ class _Life:
 class Restarts:
     """The runtime must call `advance` often. A server awaiting its restart counts as up, so faults can hit it."""
 
-    def __init__(
-        self,
-        servers: Iterable[Server],
-        start: Callable[[str], None],
-        clock: RunClock,
-        on_exit: Callable[[Server, int], None],
-    ) -> None:
+    def __init__(self, servers: Iterable[Server], start: Callable[[str], None], clock: RunClock) -> None:
         self._lives = {server: _Life() for server in servers if server.group.restart != "no"}
         self._exit_codes: dict[str, list[int]] = {}
         """The exit codes of each server that was to be restarted."""
         self._start = start
         self._clock = clock
-        self._on_exit = on_exit
 
     def __bool__(self) -> bool:
         """Whether any server has a policy."""
@@ -93,7 +86,6 @@ class Restarts:
         if code is None:
             return
 
-        self._on_exit(server, code)
         server.end_processes()
         server.reset_readiness()
         if code == 0 and server.group.restart == "on-failure":

@@ -6,7 +6,8 @@ A run calls `AdapterRuntime` in this order:
 2. `perform` starts operations and faults, and `advance` returns their results and any crashes (`CrashReporter`).
 3. The action `Heal` ends all faults. `advance` reports `Healed` once the servers are ready again.
 4. `findings` runs the adapter's checks, and compares the replicas (`FinalChecks`).
-5. `__exit__` ends all processes. `record` returns the fault effects, roles and warnings for the report.
+5. `last_crashes` returns the crashes since the last `advance`.
+6. `__exit__` ends all processes. `record` returns the fault effects, roles and warnings for the report.
 """
 
 import os
@@ -155,7 +156,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         self._timers = timers = Timers(clock)
         self._admin = AdminCalls(backend, self._servers)
         self._shutdowns = GracefulShutdowns(
-            self._servers, backend.process_timers or timers, self._report_failed_shutdown
+            self._servers, backend.process_timers or timers, upgrades_gracefully=test.rules.upgrades_gracefully
         )
         supervisor = DatabaseSupervisor(self._servers, self._recorder, backend.caller, clock, self._shutdowns)
         self._supervisor = supervisor
@@ -219,7 +220,9 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             diagnostics=self._diagnostics,
             on_corrupt_server_exit=self._on_corrupt_server_exit,
         )
-        self._restarts = Restarts(self._servers.values(), supervisor.start, clock, self._crashes.report_bug_signal)
+        for server in self._servers.values():
+            server.record_exits = self._crashes.record
+        self._restarts = Restarts(self._servers.values(), supervisor.start, clock)
         self._startup = ClusterStartup(
             database,
             backend,
@@ -423,10 +426,16 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             return not (self._crashes.has_crashed or self.has_broken_assertion)
 
         self._final_checks.run(checks, site, should_continue, self._poll_servers)
-        for crash in self._events.take():
+        for crash in self._events:
             if isinstance(crash, Crashed) and not may_excuse(crash.ignore_reason, crash.origin):
                 raise CrashError(f"during the checks, {crash.sentence}{crash.details}", crash.origin, log=crash.log)
         return self._final_checks.conclude()
+
+    def last_crashes(self) -> list[Crashed]:
+        for server in self._servers.values():
+            server.settle()
+            self._crashes.record(server)
+        return self._backend.mask.apply([event for event in self._events.take() if isinstance(event, Crashed)])
 
     @INTERRUPTS.deferred()
     def close(self) -> None:
@@ -510,9 +519,6 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         for server in self._servers.values():
             server.read_assertions()
             self._crashes.check(server)
-
-    def _report_failed_shutdown(self, server: Server, code: int) -> None:
-        self._crashes.report_failed_shutdown(server, code)
 
     def _handle_failed_start(self, server: Server, message: str) -> None:
         self._crashes.handle_failed_start(server, message, is_healing=self._healing)

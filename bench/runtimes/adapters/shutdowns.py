@@ -1,15 +1,16 @@
-"""Shuts servers down for the fault `deploy`: a stop signal, a grace period, and then a kill.
+"""Shuts servers down for a deploy or an upgrade: a stop signal, a grace period, and then a kill.
 
 A wrapper script may die of the signal without forwarding it. Its children then get the signal, because the deploy would
 otherwise be a kill. In an application, the first exit ends the shutdown instead, as with `docker stop`.
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
+from signal import SIGTERM
 from typing import Final
 
 from splitbrain.nemesis.cluster.primitives import Time
+from splitbrain.nemesis.family import Family
 from splitbrain.reports.formatting.text import duration
-from splitbrain.reports.model.origin import SHELL_SIGNAL_OFFSET
 from splitbrain.support.units import MILLISECOND, length_of
 
 from ..crash import describe_exit_code
@@ -19,30 +20,40 @@ POLL_INTERVAL_NS: Final = 50 * MILLISECOND
 
 
 class GracefulShutdowns:
-    """The `Shutdowns` primitive. `on_error_exit` gets each server that fails while it shuts down, and its exit code."""
+    """The `Shutdowns` primitive. `upgrades_gracefully` is as in `CompatFlags`."""
 
-    def __init__(self, servers: Mapping[str, Server], time: Time, on_error_exit: Callable[[Server, int], None]) -> None:
+    def __init__(self, servers: Mapping[str, Server], time: Time, *, upgrades_gracefully: bool) -> None:
         self.warnings: dict[str, str] = {}
         """The latest unclean shutdown of each server."""
         self.acts_as_docker = False
         """Whether the first exit ends a shutdown, and no other fault interrupts it. Applications set this."""
         self._servers = servers
         self._time = time
-        self._on_error_exit = on_error_exit
+        self._upgrades_gracefully = upgrades_gracefully
         self._deadlines: dict[str, int] = {}
+        self._families: dict[str, Family] = {}
 
     @property
     def interruptible(self) -> frozenset[str]:
-        return frozenset(() if self.acts_as_docker else self._deadlines)
+        """An upgrade is never interrupted, because a new version may require a clean shutdown of the old one."""
+        deployed = (name for name in self._deadlines if self._families[name] == "deploy")
+        return frozenset(() if self.acts_as_docker else deployed)
 
-    def begin(self, name: str) -> None:
+    def begin(self, name: str, family: Family) -> None:
         server = self._servers[name]
-        grace = length_of("grace", server.group.grace)
-        if server.blocked:
-            server.resume()
         server.up = server.ready = False
         server.role = ""
+        if family == "upgrade":
+            server.install_upgrade()
+            if not self._upgrades_gracefully:
+                server.shut_down_processes(SIGTERM)
+                return
+        if server.blocked:
+            server.resume()
+        grace = length_of("grace", server.group.grace)
         self._deadlines[name] = self._time.now + grace
+        self._families[name] = family
+        server.log_stop_offset = server.log_size
         server.send_stop_signal()
         self._time.call(grace, self._end_grace_period, server, server.start_count)
         if not self.acts_as_docker:
@@ -52,18 +63,15 @@ class GracefulShutdowns:
         return self._time.now < self._deadlines.get(name, 0) and self._signal_survivors(self._servers[name])
 
     def conclude(self, name: str, *, is_interrupted: bool = False) -> None:
-        """Record how a shutdown has ended, if there was one. Call this before the server's processes are replaced."""
+        """Warn if a shutdown was unclean. Call this before the server's processes are replaced."""
         if self._deadlines.pop(name, None) is None:
             return
-        server = self._servers[name]
-        signal = server.group.stop_signal
+        server, family = self._servers[name], self._families[name]
         if not is_interrupted and self._signal_survivors(server):
             grace = duration(length_of("grace", server.group.grace))
-            self.warnings[name] = f"deploy: {name} still ran {grace} after its stop signal, and was killed"
-        code = server.exit_code
-        if code and code not in (-signal, SHELL_SIGNAL_OFFSET + signal):
-            self.warnings[name] = f"deploy: {name} shut down {describe_exit_code(code)}; see its log"
-            self._on_error_exit(server, code)
+            self.warnings[name] = f"{family}: {name} still ran {grace} after its stop signal, and was killed"
+        if server.has_failed_shutdown:
+            self.warnings[name] = f"{family}: {name} shut down {describe_exit_code(server.exit_code)}; see its log"
 
     def _signal_survivors(self, server: Server) -> bool:
         """Return whether the server still runs."""

@@ -90,15 +90,8 @@ class TracedServer(Server):
         shutil.rmtree(self._directory)
         self._directory.mkdir()
 
-    def kill(self, family: Family = "kill") -> None:
-        if family in ("power", "disk.torn", "disk.reorder"):  # The last two cut power without blocking syncs.
-            self.machine.kill()
-            self._relay.cut_power(self.name)
-        super().kill(family)
-
     def start_processes(self) -> None:
         self._relay.restore_power(self.name)
-        self.end_processes()  # After an upgrade: the old version's shutdown period is over.
         self.commands, environment = self._call(adapter_calls.commands)
         self.disk.mount()
         for command in self.commands:
@@ -110,8 +103,10 @@ class TracedServer(Server):
     def shut_down_processes(self, signal: int) -> bool:
         return self.machine.terminate(signal)
 
-    def end_processes(self) -> None:
+    def kill_processes(self, family: Family) -> None:
         self.machine.kill()
+        if family in ("power", "disk.torn", "disk.reorder"):  # The last two cut power without blocking syncs.
+            self._relay.cut_power(self.name)
         self._assertions.end(0)  # 0 stamps the remaining lines with the current virtual time.
         self._relay.collect(self.machine)  # Let the network notice the sockets that have closed.
 
@@ -124,6 +119,13 @@ class TracedServer(Server):
     @property
     def exit_code(self) -> int | None:
         return self.machine.exit_code
+
+    @property
+    def bug_signal(self) -> int:
+        return self.machine.bug_signal
+
+    def settle(self) -> None:
+        """Do nothing: its processes run only in time slices."""
 
     def listens_at(self) -> list[str]:
         """Return its endpoints. `localhost_ports` are reachable at its address even if bound to loopback."""
@@ -183,5 +185,5 @@ class TracedServer(Server):
             self._assertions.poll(duration)
             if self.log_times is not None:
                 self.log_times.poll(self._simulation.now + duration)
-        if self.on_exit is not None and self.crash_exit_code is not None:
+        if self.on_exit is not None and (time_slice.code is not None or time_slice.bug_signal):
             self._simulation.timers.call(duration, self.on_exit)

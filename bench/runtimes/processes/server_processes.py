@@ -13,6 +13,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from splitbrain.reports.model.origin import BUG_SIGNALS
+
 from .throttling import process_tree
 from .workspace import MARK_VARIABLE, Process, marked_pids, start_time_of, state
 
@@ -30,40 +32,15 @@ class ServerProcesses:
         self._daemon_pids: list[int] = []
         self._terminated: set[int] = set()
 
+    def start(self, command: Sequence[str], environment: Mapping[str, str], directory: Path) -> int:
+        """Start a command, and return its pid."""
+        return self._spawn(command, environment, directory, has_pipes=False).pid
+
     def start_with_pipes(
         self, command: Sequence[str], environment: Mapping[str, str], directory: Path
     ) -> subprocess.Popen[bytes]:
         """Start a command with pipes as its standard input and output."""
-        with self._log.open("ab") as log:
-            process = subprocess.Popen(
-                command,
-                stdin=subprocess.PIPE,
-                stdout=subprocess.PIPE,
-                stderr=log,
-                bufsize=0,
-                cwd=directory,
-                start_new_session=True,
-                env={**os.environ, **environment, MARK_VARIABLE: self._mark},
-            )
-        self._started.append(process)
-        return process
-
-    def start(self, commands: Sequence[Sequence[str]], environment: Mapping[str, str], directory: Path) -> list[int]:
-        """Start the commands, and return the pids of all commands started since the last `kill`."""
-        for command in commands:
-            with self._log.open("ab") as log:
-                self._started.append(
-                    subprocess.Popen(
-                        command,
-                        stdin=subprocess.DEVNULL,
-                        stdout=log,
-                        stderr=log,
-                        cwd=directory,
-                        start_new_session=True,
-                        env={**os.environ, **environment, MARK_VARIABLE: self._mark},
-                    )
-                )
-        return [process.pid for process in self._started]
+        return self._spawn(command, environment, directory, has_pipes=True)
 
     @property
     def exit_code(self) -> int | None:
@@ -73,6 +50,12 @@ class ServerProcesses:
         """
         codes = (process.poll() for process in self._started)
         return next((code for code in codes if code or (code == 0 and not self._in_background())), None)
+
+    @property
+    def bug_signal(self) -> int:
+        """The signal, such as SIGSEGV, of which a command has died, or 0. Only a parent sees how a process ends."""
+        codes = {process.poll() for process in self._started}
+        return next((number for number in BUG_SIGNALS if -number in codes), 0)
 
     def all(self) -> list[Process]:
         """Return all the server's live processes, with their start times."""
@@ -111,6 +94,23 @@ class ServerProcesses:
     def resume(self) -> None:
         """Resume all processes (SIGCONT)."""
         self._signal(signal.SIGCONT)
+
+    def _spawn(
+        self, command: Sequence[str], environment: Mapping[str, str], directory: Path, *, has_pipes: bool
+    ) -> subprocess.Popen[bytes]:
+        with self._log.open("ab") as log:
+            process = subprocess.Popen(
+                command,
+                stdin=subprocess.PIPE if has_pipes else subprocess.DEVNULL,
+                stdout=subprocess.PIPE if has_pipes else log,
+                stderr=log,
+                bufsize=0,
+                cwd=directory,
+                start_new_session=True,
+                env={**os.environ, **environment, MARK_VARIABLE: self._mark},
+            )
+        self._started.append(process)
+        return process
 
     def _in_background(self) -> bool:
         """Return whether a process is alive that does not descend from a running command."""

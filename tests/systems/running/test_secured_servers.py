@@ -193,7 +193,7 @@ def process(
     subprocess.run(make.split(), check=True, capture_output=True)
     script = SERVERS[kind].script.format(**{name.removesuffix(".jar"): path for name, path in programs.items()})
     processes = ServerProcesses(f"{tmp_path}/", tmp_path / "log")
-    processes.start([["sh", "-c", script]], variables, tmp_path)
+    processes.start(["sh", "-c", script], variables, tmp_path)
     yield processes
     processes.kill()
 

@@ -79,7 +79,7 @@ def running(url: str, script: str, directory: Path) -> Iterator[Site]:
             return True
         return False
 
-    processes.start([["sh", "-c", script]], variables, directory)
+    processes.start(["sh", "-c", script], variables, directory)
     try:
         until(is_ready, 0.1)
         yield site

@@ -113,6 +113,16 @@ def test_a_fatal_signal_in_a_shutdown_is_a_crash(system, lasts, signal):
     assert [crash.origin.error for crash in record.crashes] == [signal]
 
 
+@pytest.mark.parametrize(
+    ("system", "errors"),
+    [("dies_of_sigint", []), ("exits_on_sigint", []), ("cancels_on_sigint", []), ("raises_on_sigint", ["exit code 1"])],
+)
+def test_a_traceback_in_a_shutdown_is_a_crash_unless_it_is_the_interruption(system, errors):
+    result = run_with(system, DEPLOY, directory="run", time="1.5s", clients=1, rate=5, trials=False)
+    assert "Traceback" in (result.directory / "nodes" / "n1.log").read_text()
+    assert [crash.origin.error for crash in result.record.crashes] == errors
+
+
 @pytest.mark.parametrize(("system", "grade"), [("log", "valid"), ("shutdown_no_sync", "invalid")])
 def test_the_power_can_fail_between_a_shutdown_and_the_restart(system, grade):
     power = Fault(family="power", at="2s", lasts="100ms", delay="1ms", rate=1)
