@@ -265,11 +265,12 @@ class Router:
         elif reply_type == "error" or body.get("in_reply_to") == setup["msg_id"]:
             raise ContractError(f"{node.name} responded to {setup['type']} with {body}: expected {setup['type']}_ok")
 
-    def report_crash(self, node: Node, code: int | None) -> None:
+    def report_crash(self, node: Node, code: int | None, *, is_child: bool = False) -> None:
         """Report a node that has failed, or whose output has ended. Raises ContractError if it was not set up yet."""
         was_ready = node.ready
         ignore_reason = self.injector.exited(node.name)  # The fault type that explains the exit, or "".
-        ended = "closed its standard output" if code is None else f"exited unexpectedly {describe_exit_code(code)}"
+        event = "had a process that crashed" if is_child else "exited unexpectedly"
+        ended = "closed its standard output" if code is None else f"{event} {describe_exit_code(code)}"
         error = error_or_tail_of(node.log)
         origin = origin_of_exit(code, node.log)
         if not was_ready:

@@ -54,7 +54,7 @@ class TracedNode(Node):
 
     def _after_time_slice(self, time_slice: Slice, duration: int) -> None:
         self.assertions.poll(duration)
-        if time_slice.output or time_slice.closed or time_slice.code:  # Output, its end, or a nonzero exit code.
+        if time_slice.output or time_slice.closed or time_slice.code or time_slice.bug_signal:
             self._pending_slices.append(time_slice)
             self._timers.call(duration, self._end_slice, self.machine.starts)
 
@@ -120,3 +120,5 @@ class TracedNodes:
                 self.router.route_output(node, (line,))
         if (time_slice.closed or time_slice.code) and node.up:  # A child process may keep a failed node's output open.
             self.router.report_crash(node, time_slice.code)
+        elif time_slice.bug_signal and node.up:
+            self.router.report_crash(node, -time_slice.bug_signal, is_child=True)

@@ -114,6 +114,14 @@ def test_a_forced_interruption_is_named_and_no_replay_is_promised() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize(("signal", "errors"), [("SEGV", {"SIGSEGV"}), ("TERM", set())])
+def test_only_a_bug_signal_of_a_child_process_is_a_crash(signal: str, errors: set[str]) -> None:
+    program = echo_command(f"(os.system('ulimit -c 0; kill -{signal} $$'), body['echo'])[1]")
+    result = simulated(program, servers=1, operations=3)
+    assert {crash.origin.error for crash in result.record.crashes} == errors
+
+
+@pytest.mark.slow
 def test_a_call_that_is_not_simulated_is_named_when_a_program_does_not_start() -> None:
     program = shlex.join([sys.executable, "-c", "import ctypes; exit(-ctypes.CDLL('librt.so.1').mq_open(b'/a', 0))"])
     with pytest.raises(ContractError, match=r"exited unexpectedly with code 1 .*; n\d.* called mq_open"):
