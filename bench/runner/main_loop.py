@@ -11,7 +11,7 @@ from splitbrain.histories.journal import Journal, MemoryJournal
 from splitbrain.reports.model.record import Finding
 
 from ..checking.live_check import LiveChecker
-from ..runtimes.crash import crash_of, message_with_line
+from ..runtimes.crash import crash_of, message_with_line, origin_of
 from ..runtimes.file_limit import OUT_OF_FILES, out_of_files
 from ..runtimes.runtime import Runtime
 from .phase import PhaseName
@@ -135,9 +135,10 @@ def drive(
     except (ContractError, SystemExit) as error:
         # A fault can hit the servers' first startup, before the history begins.
         was_hit = any(unit.fault.in_first_start for unit in runner.summary.units)
-        if runtime.now == runner.summary.started_at and not was_hit:
+        may_be_setup = not (was_hit or origin_of(error).is_bug_signal)
+        if may_be_setup and runtime.now == runner.summary.started_at:
             raise
-        if runner.phase == PhaseName.WARM_UP and not (runner.summary.crashes or was_hit):
+        if may_be_setup and runner.phase == PhaseName.WARM_UP and not runner.summary.crashes:
             raise ContractError(f"before any fault, {message_with_line(error)}") from None
         runner.handle(crash_of(error), runtime.now)
     return Ending()

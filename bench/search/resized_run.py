@@ -25,7 +25,6 @@ from ..definition.choices import REFUSABLE_SIZES, chosen_sizes, with_random_faul
 from ..definition.recorded_walk import is_reduced
 from ..definition.test import Test
 from ..run import RunResult
-from ..runtimes.crash import origin_of
 from ..runtimes.registry import runtime_kind_for
 from .refusals import only_refuses_requests, refuses_to_start, refuses_warm_up
 from .search_run import SearchRun, Witness
@@ -57,7 +56,7 @@ class ResizedRun(SearchRun):
         try:
             return self._run(test)
         except (ContractError, UsageError) as error:  # Both come before any fault.
-            if not chosen_sizes(test) or origin_of(error).is_bug_signal:
+            if not chosen_sizes(test):
                 raise
             size = chosen_sizes(test)[0]
             retry = self._reset(size, test)

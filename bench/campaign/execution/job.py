@@ -42,7 +42,6 @@ from ...investigation import Investigation
 from ...regression.stored_test import run_controlled
 from ...run import Progress, Recording, RunResult, run, store
 from ...run_settings import Annotations
-from ...runner.plan_kind import strategy_name
 from ...runner.replay_command import command, replay_command
 from ...runtimes.crash import message_with_line, origin_of
 from ...runtimes.registry import runtime_kind_for
@@ -288,19 +287,11 @@ class _JobRunner:
 
 
 def _startup_error_row(job: Job, error: ContractError) -> ResultRow:
-    """A failed start is normally a setup error.
-
-    It is a crash if a drawn knob causes it, or if it is a signal such as SIGSEGV under the search's sizes.
-    """
-    origin = origin_of(error)
-    is_resized = job.effort is not None and "servers" in dict(job.effort.sizes)
-    if origin.is_bug_signal and (is_resized or strategy_name(job.test.plan) == "walk"):
-        sentence = f"with {job.test.servers} servers, {error}"
-    elif job.drawn_knobs and _starts(without_knobs(job.test, job.drawn_knobs)):
-        sentence = f"it did not start: {message_with_line(error)}"
-    else:
+    """A failed start is a setup error, unless a drawn knob causes it."""
+    if not (job.drawn_knobs and _starts(without_knobs(job.test, job.drawn_knobs))):
         return row_without_result(job, NOT_STARTED, str(error))
-    failure = failure_of_crash(Crash(node="", sentence=str(error), time=0, origin=origin))
+    sentence = f"it did not start: {message_with_line(error)}"
+    failure = failure_of_crash(Crash(node="", sentence=str(error), time=0, origin=origin_of(error)))
     return replace(
         row_without_result(job, "crashed", sentence).named_after(FailureFields.of(failure)),
         found_by=(failure.finder,),

@@ -49,7 +49,7 @@ from ..actions import (
 from ..activity import Activity
 from ..assertions.collector import Collector
 from ..base import BaseRuntime
-from ..crash import CrashError
+from ..crash import CrashError, origin_of
 from ..kind import RuntimeConfig
 from ..processes.clients.client import Client, PersistentClient
 from ..processes.facts import settings_and_limits
@@ -233,6 +233,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             watch=self._watch,
             on_failed_start=self._handle_failed_start,
         )
+        self._startup_crash: CrashError | None = None
         self._notes: list[str] = []
         self._end_time = 0
 
@@ -322,6 +323,8 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             return mask.events(self._advance(until), is_store=is_declared_store(self._database))
 
     def _advance(self, until: int | None) -> list[RuntimeEvent]:
+        if self._startup_crash is not None:  # It ends the run with a verdict, which `__enter__` cannot do.
+            raise self._startup_crash
         self._poll_servers()
         if self._healing and not self._events:
             self._backend.await_network()
@@ -475,8 +478,14 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
 
     def _start(self) -> None:
         """Start the cluster and the clients, then reset the run's clock to 0."""
-        secrets = self._startup.start(setup_server=next(iter(self._sites)))
-        self._sites = {name: replace(site, secrets=secrets) for name, site in self._sites.items()}
+        try:
+            secrets = self._startup.start(setup_server=next(iter(self._sites)))
+            self._sites = {name: replace(site, secrets=secrets) for name, site in self._sites.items()}
+        except CrashError as error:
+            if not origin_of(error).is_bug_signal:  # The setup may be to blame.
+                raise
+            self._startup_crash = error
+            self._crashes.has_crashed = True
         self._clients = [self._new_client(name) for name in self._contacts]
         self._backend.begin(self._injector)
         self._clock.origin += self._clock.now

@@ -13,7 +13,7 @@ from splitbrain.reports.model.run_counts import RunCounts
 from splitbrain.support.units import SECOND
 
 KILL = Fault(family="kill", at="1s", lasts="1s")
-COMPACT = Fault(family="admin", type="compact", at="1s")
+COMPACT = Fault(family="admin", type="compact", at="1s", lasts="1s")
 KILLED = Effect(unit=0, family="kill", started=SECOND, count=1)
 
 
@@ -84,7 +84,7 @@ def test_a_request_for_any_client_is_not_served_by_an_earlier_one(made_up):
 def test_one_variation_may_serve_a_request(made_up):
     test = shrunk_test("write")
     assert not unmet_need([made_up(test, READ, ("write", "info", 3)), made_up(test, ("write", "ok", 3))])
-    assert unmet_need([made_up(test, ("read", "info", 0), ("write", "info", 3))]) == "no request succeeds"
+    assert unmet_need([made_up(test, ("read", "info", 0))]) == "no request succeeds"
 
 
 @pytest.mark.parametrize(("schedule", "needs"), [([COMPACT], ()), ([KILL], ["admin.compact"])])

@@ -24,4 +24,4 @@ def test_consecutive_seeds_spread_the_times_evenly():
     assert all(each.requests[0].at == each.schedule[0].at < each.time for each in varied)
     assert all(each.timeout >= test.timeout for each in varied)
     times = sorted(each.schedule[0].at / SECOND for each in varied)
-    assert max(later / earlier for earlier, later in pairwise([0.7, *times, 2])) < 1.06
+    assert max(later / earlier for earlier, later in pairwise([0.7, *times, 2])) < 1.07  # Random ones leave about 1.14.

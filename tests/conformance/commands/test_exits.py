@@ -11,7 +11,7 @@ import pytest
 from traced import needs_tracer
 
 from splitbrain import run
-from splitbrain.bench.exit_codes import BAD_INPUT, INVALID, VALID
+from splitbrain.bench.exit_codes import INVALID, VALID
 
 pytestmark = [pytest.mark.slow, needs_tracer]
 
@@ -157,7 +157,7 @@ def test_a_bug_signal_in_real_time(scenario, crashes_in):
 @pytest.mark.parametrize(
     ("command", "phase", "exit_code"),
     [
-        ("run", "start", BAD_INPUT),  # At the first start, the setup may be at fault.
+        ("run --no-shrink", "start", INVALID),
         pytest.param("run --no-shrink", "close", INVALID, marks=pytest.mark.long),
         pytest.param("campaign --seeds 1 --jobs 1 --no-shrink", "child-request", INVALID, marks=pytest.mark.long),
     ],
