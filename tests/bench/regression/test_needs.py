@@ -1,15 +1,11 @@
 """Whether the passing runs of a stored test have still exercised what its failure needs."""
 
-from dataclasses import replace as changed
-
 import pytest
-from msgspec.structs import replace
+from made_up_results import result_of
 
-from splitbrain import Fault, History, Request, Test, run
+from splitbrain import Fault, Request, Test
 from splitbrain.bench.regression.needs import further_chances, unmet_need
-from splitbrain.histories.event import Completion, Invocation
 from splitbrain.nemesis.fault import Effect
-from splitbrain.reports.model.run_counts import RunCounts
 from splitbrain.support.units import SECOND
 
 KILL = Fault(family="kill", at="1s", lasts="1s")
@@ -17,22 +13,8 @@ COMPACT = Fault(family="admin", type="compact", at="1s", lasts="1s")
 KILLED = Effect(unit=0, family="kill", started=SECOND, count=1)
 
 
-@pytest.fixture(scope="module")
-def made_up():
-    """A function that makes a result. Its operations are (f, outcome, second), all of one client and key."""
-    template = run("ping_pong", faults="none", operations=2)
-
-    def result(test, *operations, effects=(KILLED,), episodes=(), grade="valid", code=""):
-        events = []
-        for index, (f, outcome, second) in enumerate(operations):
-            events.append(Invocation(operation=index, process=0, f=f, key="x", time=second * SECOND))
-            events.append(Completion(operation=index, process=0, outcome=outcome, time=second * SECOND + 1))
-        succeeded = sum(outcome == "ok" for _, outcome, _ in operations)
-        tested = RunCounts(succeeded=succeeded, episodes=dict.fromkeys(episodes, 1))
-        record = replace(template.record, grade=grade, reason_code=code, effects=effects, tested=tested, sentence=code)
-        return changed(template, test=test, record=record, history=History.from_events(events))
-
-    return result
+def made_up(test, *operations, effects=(KILLED,), code="", **fields):
+    return result_of(test, *operations, effects=effects, reason_code=code, **fields)
 
 
 def shrunk_test(f, schedule=(KILL,), thread=0, **options):
@@ -62,33 +44,33 @@ READ = ("read", "ok", 0)
         ("acquire", "fail", {}, None, "every acquire is refused"),
     ],
 )
-def test_a_request_must_succeed_unless_others_of_its_type_do(f, outcome, options, in_workload, problem, made_up):
+def test_a_request_must_succeed_unless_others_of_its_type_do(f, outcome, options, in_workload, problem):
     results = [made_up(shrunk_test(f, **options), READ, (f, outcome, 3))]
     results += [made_up(WHOLE, in_workload)] if in_workload else []
     assert problem in unmet_need(results)
     assert bool(problem) == bool(unmet_need(results))
 
 
-def test_a_success_in_a_run_whose_faults_never_began_shows_nothing(made_up):
+def test_a_success_in_a_run_whose_faults_never_began_shows_nothing():
     refused = made_up(shrunk_test("acquire"), READ, ("acquire", "fail", 3))
     assert unmet_need([refused, made_up(WHOLE, ("acquire", "ok", 2), effects=())])
     assert not unmet_need([refused, made_up(Test("raft", faults="none"), ("acquire", "ok", 2), effects=())])
 
 
-def test_a_request_for_any_client_is_not_served_by_an_earlier_one(made_up):
+def test_a_request_for_any_client_is_not_served_by_an_earlier_one():
     test = shrunk_test("read", thread=None)
     assert "is never served" in unmet_need([made_up(test, READ, ("read", "info", 3))])
     assert not unmet_need([made_up(test, READ, ("read", "ok", 3))])
 
 
-def test_one_variation_may_serve_a_request(made_up):
+def test_one_variation_may_serve_a_request():
     test = shrunk_test("write")
     assert not unmet_need([made_up(test, READ, ("write", "info", 3)), made_up(test, ("write", "ok", 3))])
     assert unmet_need([made_up(test, ("read", "info", 0))]) == "no request succeeds"
 
 
 @pytest.mark.parametrize(("schedule", "needs"), [([COMPACT], ()), ([KILL], ["admin.compact"])])
-def test_an_administrative_operation_must_succeed(schedule, needs, made_up):
+def test_an_administrative_operation_must_succeed(schedule, needs):
     test = shrunk_test("write", schedule)
     refused, performed = (made_up(test, READ, ("write", "ok", 3), episodes=each) for each in ([], ["admin.compact"]))
     assert unmet_need([refused], needs) == "admin compact never succeeds"
@@ -105,14 +87,14 @@ def test_an_administrative_operation_must_succeed(schedule, needs, made_up):
         (0, "few-successes", 5, "all its runs are inconclusive: few-successes"),
     ],
 )
-def test_most_runs_of_the_whole_workload_must_be_checked(valid, code, count, problem, made_up):
+def test_most_runs_of_the_whole_workload_must_be_checked(valid, code, count, problem):
     grade = "unknown" if code == "checker-limit" else "vacuous"
     results = [made_up(WHOLE, READ)] * valid + [made_up(WHOLE, READ, grade=grade, code=code)] * count
     assert unmet_need(results) == problem
 
 
 @pytest.mark.parametrize(("outcome", "count"), [("ok", 0), ("info", 3), ("fail", 1)])
-def test_further_chances_are_given_only_while_a_request_is_unserved(outcome, count, made_up):
+def test_further_chances_are_given_only_while_a_request_is_unserved(outcome, count):
     def run_made_up(test):
         return made_up(test, READ, ("acquire", outcome, 3))
 
@@ -120,7 +102,7 @@ def test_further_chances_are_given_only_while_a_request_is_unserved(outcome, cou
     assert [bool(each.test.requests) for each in chances] == [outcome == "info"] * count
 
 
-def test_the_whole_workload_runs_if_no_run_of_a_shrunk_test_could_be_checked(made_up):
+def test_the_whole_workload_runs_if_no_run_of_a_shrunk_test_could_be_checked():
     def undecided(test):
         return made_up(test, READ, ("write", "ok", 3), grade="unknown", code="checker-limit")
 

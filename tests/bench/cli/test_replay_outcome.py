@@ -1,0 +1,102 @@
+"""The outcome and exit code of a replay. The runs are made up."""
+
+from pathlib import Path
+
+import pytest
+from made_up_results import failing, result_of
+from msgspec.structs import replace
+
+from splitbrain import Test, save
+from splitbrain.bench.cli.recorded_runs import needs_controls
+from splitbrain.bench.cli.replay_outcome import Replay, outcome_lines, stored_failure
+from splitbrain.bench.regression.stored_test import Assessment
+from splitbrain.bench.run_writer import results_of
+from splitbrain.bench.runner.preparation import provenance_of
+from splitbrain.bench.storage.file_names import HISTORY
+from splitbrain.reports.model.failure import Failure, failure_of
+from splitbrain.reports.model.origin import Origin
+
+pytestmark = pytest.mark.usefixtures("in_tmp_path")
+
+TEST = Test("ping_pong")
+READ = ("read", "ok", 0)
+
+
+def results(result):
+    return results_of(result.record, result.history, result.verdicts)
+
+
+def replay(recorded, replayed, status="passed", *, is_edited=False):
+    save(recorded.history, HISTORY)
+    before = provenance_of(TEST)
+    now = replace(before, files={"store.py": "new"}) if is_edited else before
+    return Replay(Path(), results(recorded), replayed, before, now, (), Assessment(status, replayed))
+
+
+@pytest.mark.parametrize(
+    ("recorded", "replayed", "status", "is_edited", "outcome", "exit_code"),
+    [
+        ("SIGSEGV", failing("SIGSEGV"), "failed", True, "same-failure", 1),
+        ("SIGSEGV", failing("liveness"), "failed", True, "other-failure", 1),
+        ("SIGSEGV", {}, "passed", True, "failure-gone", 0),
+        ("SIGSEGV", {"grade": "vacuous"}, "passed", True, "failure-gone", 0),
+        ("SIGSEGV", {}, "passed", False, "diverged", 2),
+        ("SIGSEGV", {}, "inconclusive", True, "inconclusive", 2),
+        ("SIGSEGV", {"grade": "unknown"}, "failed", True, "inconclusive", 2),
+        ("SIGSEGV", {"cut_short": True}, "passed", True, "inconclusive", 2),
+        ("", {}, "passed", False, None, 0),
+        ("", failing("SIGSEGV"), "failed", False, None, 1),
+    ],
+)
+def test_outcomes(recorded, replayed, status, is_edited, outcome, exit_code):
+    made = replay(result_of(TEST, **failing(recorded)), result_of(TEST, **replayed), status, is_edited=is_edited)
+    assert (made.outcome, made.exit_code) == (outcome, exit_code)
+
+
+def test_a_pass_in_real_time_confirms_no_fix():
+    made = replay(result_of(TEST, **failing("SIGSEGV"), event_log=""), result_of(TEST, event_log=""), is_edited=True)
+    assert (made.outcome, made.exit_code, made.has_same_events) == ("inconclusive", 2, None)
+    assert stored_failure(Path(), TEST, made.recorded) is None
+
+
+@pytest.mark.parametrize(
+    ("operation", "fields", "comparison"),
+    [
+        (READ, {}, "Same as recorded"),
+        (READ, {"event_log": "other"}, "NOT the same as recorded: the run diverged"),
+        (("read", "fail", 0), {}, "but operation 0 (read) was ok"),
+        (READ, failing("liveness"), "but the verdict was VALID"),
+    ],
+)
+def test_the_same_run_has_the_same_events_history_and_verdict(operation, fields, comparison):
+    made = replay(result_of(TEST, READ), result_of(TEST, operation, **fields))
+    assert comparison in next(outcome_lines(made)).text
+    assert made.has_same_events == (operation == READ and "event_log" not in fields)
+
+
+def test_a_failure_is_recognized_by_its_origin_its_cause_or_its_key():
+    failed = result_of(TEST, **failing("liveness"))
+    recorded, failure = results(failed), failure_of(failed)
+    unknown = replace(recorded, origin=None, cause="other", violation=None)
+    for stored in (replace(unknown, origin=recorded.origin), replace(unknown, cause=recorded.cause)):
+        assert stored_failure(Path(), TEST, stored).matches(failure)
+    assert not stored_failure(Path(), TEST, unknown).matches(failure)
+
+    stale = replace(recorded.violation, found_by="linearizable", kind="stale read")
+    matches = stored_failure(Path(), TEST, replace(unknown, violation=stale)).matches
+    lost_write = Failure("answer", Origin("linearizable", "lost write"), "lost write", 0, "", anomaly="lost write")
+    assert (matches(lost_write), matches(failure)) == (True, False)
+
+
+@pytest.mark.parametrize(
+    ("fields", "if_unchanged", "if_changed"),
+    [
+        (failing("SIGSEGV"), False, True),
+        (failing("SIGSEGV") | {"doubts": ("risky-move",)}, False, False),
+        (failing("SIGSEGV") | {"doubts": ("control-pending",)}, True, True),
+        ({"grade": "unknown", "doubts": ("risky-move",)}, True, True),
+    ],
+)
+def test_control_runs_are_repeated_unless_their_result_is_known(fields, if_unchanged, if_changed):
+    record = result_of(TEST, **fields).record
+    assert [needs_controls(record, is_changed=each) for each in (False, True)] == [if_unchanged, if_changed]

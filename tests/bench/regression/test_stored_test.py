@@ -1,0 +1,84 @@
+"""How the runs of a stored test give its result. The runs are made up."""
+
+from dataclasses import replace as changed
+
+import pytest
+from made_up_results import failing, result_of
+
+from splitbrain import Request, Test
+from splitbrain.bench.regression import stored_test, variations
+from splitbrain.bench.regression.stored_test import StoredFailure, run_stored
+from splitbrain.bench.regression.variations import FIRST_SEED, Counts
+
+READ = ("read", "ok", 0)
+SHRUNK = Test("ping_pong", faults="none", requests=[Request("read", "x", thread=0, at=0)], time="1s")
+ORIGINAL = Test("ping_pong", seed=7, faults="none")
+GUARDED = StoredFailure(lambda failure: failure.kind == "crash", ORIGINAL)
+
+
+def inconclusive(code, grade="vacuous"):
+    return {"grade": grade, "reason_code": code}
+
+
+@pytest.mark.parametrize(
+    ("test", "operations", "fields", "status"),
+    [
+        (ORIGINAL, [READ], {}, "passed"),
+        (ORIGINAL, [READ], inconclusive("no-fault-effect", "inert"), "inconclusive"),
+        (ORIGINAL, [], inconclusive("no-success"), "failed"),
+        (ORIGINAL, [READ], inconclusive("checker-limit", "unknown"), "failed"),
+        (ORIGINAL, [READ], inconclusive("full-moon"), "failed"),
+        (SHRUNK, [], inconclusive("no-success"), "passed"),
+        (SHRUNK, [READ], inconclusive("overloaded", "unknown"), "failed"),
+        (SHRUNK, [READ], inconclusive("checker-error", "unknown"), "failed"),
+    ],
+)
+def test_a_test_without_a_stored_failure_has_one_run(test, operations, fields, status):
+    assessment = run_stored(test, run_first=lambda test: result_of(test, *operations, **fields))
+    assert (assessment.status, assessment.variations) == (status, ())
+
+
+@pytest.fixture
+def assess(monkeypatch):
+    """A function that runs SHRUNK. Its argument returns a further run's failure, given its test."""
+    monkeypatch.setattr(variations, "PYTHON_COUNTS", Counts(shrunk=2, unshrunk=2, dense=0))
+
+    def assess(failure_in, guarded=GUARDED):
+        monkeypatch.setattr(stored_test, "run", lambda test: result_of(test, READ, **failing(failure_in(test))))
+        return run_stored(SHRUNK, guarded, run_first=lambda test: result_of(test, READ))
+
+    return assess
+
+
+def test_a_failure_is_gone_if_both_tests_and_their_variations_pass(assess):
+    assessment = assess(lambda test: "")
+    assert assessment.status == "passed"
+    seeds = [(bool(each.test.requests), each.test.seed) for each in assessment.variations]
+    assert seeds[-5:] == [
+        (True, FIRST_SEED),
+        (True, FIRST_SEED + 1),
+        (False, 7),
+        (False, FIRST_SEED),
+        (False, FIRST_SEED + 1),
+    ]
+
+
+@pytest.mark.parametrize(
+    ("is_shrunk", "failure", "guards_liveness", "grade"),
+    [
+        (True, "SIGSEGV", False, "crashed"),
+        (False, "SIGSEGV", False, "crashed"),
+        (False, "liveness", False, "invalid"),
+        (True, "liveness", False, "unknown"),  # Shrinking may have removed the release of a lock.
+        (True, "liveness", True, "invalid"),
+        (True, "SIGSEGV", True, "crashed"),
+    ],
+)
+def test_the_first_variation_that_fails_is_the_result(is_shrunk, failure, guards_liveness, grade, assess):
+    guarded = changed(GUARDED, matches=lambda failure: (failure.kind == "liveness") == guards_liveness)
+    assessment = assess(lambda test: failure * (bool(test.requests) == is_shrunk and test.seed >= FIRST_SEED), guarded)
+    assert (assessment.status, assessment.result.grade, assessment.result.test.seed) == ("failed", grade, FIRST_SEED)
+
+
+def test_an_unmet_need_is_inconclusive(assess):
+    assert assess(lambda test: "", changed(GUARDED, needs=["admin.compact"])).status == "inconclusive"

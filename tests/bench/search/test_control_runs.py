@@ -1,0 +1,75 @@
+"""What the control runs of a risky move, and the responses to a large size, show. The runs are made up."""
+
+from dataclasses import replace as changed
+
+import pytest
+from made_up_results import UNSERVED, failing, result_of
+from msgspec.structs import replace
+
+from splitbrain import Test
+from splitbrain.bench.search.refusals import only_refuses_requests
+from splitbrain.bench.search.risky_settings import LARGE_VALUES, assess_risk
+from splitbrain.nemesis.fault import Effect
+
+TEST = Test("raft")
+WRITTEN = ("write", "ok", 0)
+
+
+@pytest.mark.parametrize(
+    ("without", "other_seed", "alone", "permits", "may_be_limit", "outcome"),
+    [
+        ("exit code 1", "", "exit code 1", True, True, "ruled out"),
+        ("", "", "exit code 1", False, True, "ruled out"),
+        ("", "", "exit code 1", True, False, "permitted"),
+        ("", "", "exit code 1", None, False, "undeclared"),
+        ("", "", "SIGSEGV", True, True, "ruled out"),
+        ("", "", "", True, False, "ruled out"),
+        ("", "", "", True, True, "permitted"),
+        ("", "", "", None, True, "undeclared"),
+        ("", "", "liveness", None, False, "undeclared"),
+        ("", "exit code 1", "", True, True, "ruled out"),
+        ("liveness", "exit code 1", "", True, True, "permitted"),  # The control run's own failure is the result.
+    ],
+)
+def test_control_runs(without, other_seed, alone, permits, may_be_limit, outcome):
+    """`without`, `other_seed` and `alone` are the failures of the control runs. The run itself exited with code 1."""
+    risk = changed(
+        LARGE_VALUES,
+        without=lambda test: replace(test, seed=10),
+        alone=lambda result: replace(result.test, seed=20),
+        permits=lambda result: False if "SIGSEGV" in repr(result.record.crashes) else permits,
+        may_be_limit=lambda *_: may_be_limit,
+    )
+
+    def run(test):
+        return result_of(test, **failing({10: without, 20: alone}.get(test.seed, other_seed)))
+
+    limit = assess_risk(result_of(TEST, **failing("exit code 1")), risk, run).limit
+    assert outcome == ("ruled out" if limit.is_ruled_out else "permitted" if limit.is_declared else "undeclared")
+
+
+@pytest.mark.parametrize(
+    ("operations", "is_refusal"),
+    [
+        ([WRITTEN, ("write", "fail", 2, "y")], True),
+        ([WRITTEN, ("write", "fail", 2, "y"), ("write", "info", 3, "y")], True),
+        ([WRITTEN, ("write", "info", 1, "z"), ("write", "fail", 2, "y")], True),
+        ([WRITTEN, ("write", "info", 2, "y")], False),
+        ([WRITTEN, ("write", "fail", 2, "y"), ("write", "info", 3, "z")], False),
+        ([WRITTEN], False),
+        ([WRITTEN, ("read", "fail", 2)], False),  # It withholds an accepted write.
+        ([WRITTEN, ("write", "fail", 2)], True),
+        ([WRITTEN, ("read", "fail", 2, "y")], True),
+        ([WRITTEN, ("read", "fail", 2, "x", 1)], True),  # It refuses another client.
+        ([("read", "ok", 0), ("read", "fail", 2)], True),
+    ],
+)
+def test_a_clean_refusal(operations, is_refusal):
+    assert only_refuses_requests(result_of(TEST, *operations, **failing("liveness"))) == is_refusal
+
+
+def test_no_refusal_explains_a_crash_or_a_failure_under_faults():
+    operations = (WRITTEN, ("write", "fail", 2, "y"))
+    killed = (Effect(unit=0, family="kill", started=1),)
+    assert not only_refuses_requests(result_of(TEST, *operations, **failing("liveness"), effects=killed))
+    assert not only_refuses_requests(result_of(TEST, *operations, **failing("exit code 1"), liveness=UNSERVED))
