@@ -138,11 +138,11 @@ def run_controlled(test: Test, run_first: Run, runs_dir: Path | None) -> RunResu
 
     with VerdictGuard("its rerun", lambda: results and results[-1].found_by) as guard:
         search_run(run_and_keep, Investigation(), results.append, runs_dir=runs_dir).execute(test)
-    first, last = runs[0], results[-1]
-    is_confirmed = first.found_by and last.found_by and not last.record.doubts
-    is_unchanged = first.grade == last.grade and first.record.ignored == last.record.ignored
-    result = first if is_confirmed or is_unchanged else last  # Only the first run may have a directory.
-    return replace(result, interrupted=result.interrupted or guard.interrupted)
+    first, decided = runs[0], results[-1]
+    # Prefer the first run, which may be saved, unless the control runs have changed its outcome or are unfinished.
+    is_same = (first.grade, first.record.doubts) == (decided.grade, decided.record.doubts)
+    result = first if is_same and first.record.ignored == decided.record.ignored else decided
+    return replace(result, interrupted=True) if guard.interrupted else result
 
 
 def _further_runs(first: RunResult, failure: StoredFailure | None, run_variation: Run) -> Iterator[RunResult]:

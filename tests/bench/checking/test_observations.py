@@ -196,3 +196,10 @@ def test_a_failure_does_not_hide_the_exception_of_a_checker():
     made = record(verdicts=[INVALID, RAISED])
     assert (made.grade, made.doubts, made.traceback) == ("invalid", ("checker-error",), ("model.py:3 in step",))
     assert "it raised" in made.warnings
+
+
+@pytest.mark.parametrize(
+    ("second", "problem"), [(3, "no recovery after the faults"), (None, "no service, even without")]
+)
+def test_a_missed_recovery_says_whether_a_fault_began(second, problem):
+    assert record(faults=[("kill", second)], liveness=unserved(6)).sentence.startswith(problem)

@@ -28,7 +28,7 @@ def results(result):
 
 def replay(recorded, replayed, status="passed", *, is_edited=False):
     save(recorded.history, HISTORY)
-    before = provenance_of(TEST)
+    before = replace(provenance_of(TEST), files={"store.py": "old"})
     now = replace(before, files={"store.py": "new"}) if is_edited else before
     return Replay(Path(), results(recorded), replayed, before, now, (), Assessment(status, replayed))
 

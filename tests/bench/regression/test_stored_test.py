@@ -1,13 +1,14 @@
 """How the runs of a stored test give its result. The runs are made up."""
 
 from dataclasses import replace as changed
+from types import SimpleNamespace
 
 import pytest
 from made_up_results import failing, result_of
 
 from splitbrain import Request, Test
 from splitbrain.bench.regression import stored_test, variations
-from splitbrain.bench.regression.stored_test import StoredFailure, run_stored
+from splitbrain.bench.regression.stored_test import StoredFailure, run_controlled, run_stored
 from splitbrain.bench.regression.variations import FIRST_SEED, Counts
 
 READ = ("read", "ok", 0)
@@ -82,3 +83,27 @@ def test_the_first_variation_that_fails_is_the_result(is_shrunk, failure, guards
 
 def test_an_unmet_need_is_inconclusive(assess):
     assert assess(lambda test: "", changed(GUARDED, needs=["admin.compact"])).status == "inconclusive"
+
+
+@pytest.mark.parametrize(
+    ("first", "decided", "is_first"),
+    [
+        ({}, {}, True),
+        (failing("liveness"), failing("liveness"), True),
+        (failing("liveness"), {"ignored": ("a refusal",)}, False),
+        (failing("liveness"), inconclusive("chosen-size", "unknown"), False),
+        (failing("liveness"), failing("liveness") | {"doubts": ("control-pending",)}, False),
+        ({}, {"ignored": ("it did not start with 5 servers",)}, False),
+    ],
+)
+def test_the_control_runs_decide_a_test_with_chosen_settings(first, decided, is_first, monkeypatch):
+    def controls(run, investigation, on_result, runs_dir):
+        def execute(test):
+            on_result(run(test))
+            on_result(result_of(SHRUNK, **decided))
+
+        return SimpleNamespace(execute=execute)
+
+    monkeypatch.setattr(stored_test, "controls_of", lambda test: controls)
+    result = run_controlled(ORIGINAL, lambda test: result_of(test, **first), None)
+    assert (result.test, result.interrupted) == (ORIGINAL if is_first else SHRUNK, False)

@@ -6,10 +6,13 @@ import pytest
 from made_up_results import UNSERVED, failing, result_of
 from msgspec.structs import replace
 
-from splitbrain import Test
-from splitbrain.bench.search.refusals import only_refuses_requests
+from splitbrain import ContractError, Test, UsageError
+from splitbrain.bench.runner.warm_up_error import WarmUpError
+from splitbrain.bench.runtimes.crash import CrashError
+from splitbrain.bench.search.refusals import only_refuses_requests, refuses_to_start, refuses_warm_up
 from splitbrain.bench.search.risky_settings import LARGE_VALUES, assess_risk
 from splitbrain.nemesis.fault import Effect
+from splitbrain.reports.model.origin import Origin
 
 TEST = Test("raft")
 WRITTEN = ("write", "ok", 0)
@@ -73,3 +76,19 @@ def test_no_refusal_explains_a_crash_or_a_failure_under_faults():
     killed = (Effect(unit=0, family="kill", started=1),)
     assert not only_refuses_requests(result_of(TEST, *operations, **failing("liveness"), effects=killed))
     assert not only_refuses_requests(result_of(TEST, *operations, **failing("exit code 1"), liveness=UNSERVED))
+
+
+@pytest.mark.parametrize(
+    ("error", "refusals"),
+    [
+        (UsageError("at most 3 servers"), (True, False)),
+        (ContractError("n4 was not ready"), (False, False)),
+        (CrashError("n4 exited", Origin("crash", error="exit code 1")), (True, False)),
+        (CrashError("n4 exited", Origin("crash", error="SIGABRT")), (False, False)),
+        (CrashError("n4 exited", None), (False, False)),
+        (WarmUpError("the write was rejected", is_refusal=True), (False, True)),
+        (WarmUpError("the write timed out", is_refusal=False), (False, False)),
+    ],
+)
+def test_a_refusal_before_any_fault(error, refusals):
+    assert (refuses_to_start(error), refuses_warm_up(error)) == refusals
