@@ -8,7 +8,7 @@ from splitbrain.nemesis.family import Family
 from splitbrain.nemesis.loss import Loss
 from splitbrain.systems.database import Adapter, Site
 
-from ..assertions.files import AssertionFiles, Deliver
+from ..assertions.files import AssertionFiles, Deliver, has_loaded_voidstar
 from ..processes.server_processes import ServerProcesses
 from ..processes.shims.clock import ClockShim
 from ..processes.shims.disk import DiskShim
@@ -70,6 +70,8 @@ class LocalServer(Server):
         return self._processes.terminate(signal)
 
     def kill_processes(self, family: Family) -> None:
+        if has_loaded_voidstar(self._processes.live_pids()):
+            self._assertions.report_voidstar()
         self._processes.kill()
         self._assertions.end()
 

@@ -154,6 +154,8 @@ class SimulatedBackend(Backend):
         if self.config.pads_environment:
             variables = {**PADDING_VARIABLES, **variables}
         process = TracedLauncher(simulation, self.clock, address, self._log, variables, WORKER_MODULES)
+        if self.assertions is not None:
+            process.machine.on_voidstar = self.assertions.report_voidstar
         self._machines |= dict.fromkeys(self.clients, process.machine)
         launcher = ProcessLauncher(process, adapter, by_name)
         # The time that Python takes to load modules depends on where it finds them, and must not shift the run.

@@ -68,6 +68,7 @@ class TracedServer(Server):
     ) -> None:
         super().__init__(database, site, log)
         self.machine = Machine(simulation, site.name, self._after_time_slice, site.address)
+        self.machine.on_voidstar = assertions.report_voidstar
         self.disk = TracedDisk(simulation, self.machine.number, site.name, SyncScope.JOURNAL)
         self.log_times: LogTimes | None = None
         """Is set if the log is kept."""

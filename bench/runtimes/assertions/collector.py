@@ -23,7 +23,7 @@ from splitbrain.reports.model.server_record import LogLine
 
 from ..runtime import RuntimeRecord
 from .blocked_calls import Blocked, BlockedCalls, Unblocked
-from .files import Chunk, Deliver
+from .files import VOIDSTAR_PROBLEM, Chunk, Deliver, has_loaded_voidstar
 from .lines import Evaluation, Event, entries_in, format_details
 from .protocol import Fact, ProtocolChecker, Role
 from .python_catalogue import declared_in
@@ -94,6 +94,8 @@ class Collector:
         def shifted(events: Iterable[LogLine]) -> tuple[LogLine, ...]:
             return tuple(replace(event, time=within_run(event.time)) for event in events)
 
+        if has_loaded_voidstar([os.getpid()]):  # Simulated services run here, and adapters are imported here.
+            self._record_possible_loss("the Python SDK", VOIDSTAR_PROBLEM)
         for source in sorted(self._sources):  # Also list the assertions in these files that no server reached.
             for entry in declared_in(source):
                 self._record_assertion(entry)

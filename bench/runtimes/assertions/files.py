@@ -12,7 +12,7 @@ In this module, `offset` is always a time difference (see `Chunk`), and `positio
 import re
 import shutil
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from os import F_OK, access, close, fstat, ftruncate, open  # Bound now: simulated services replace these.
 from os import O_RDWR as READ_AND_WRITE
@@ -27,6 +27,12 @@ with suppress(ImportError):  # Windows lacks it, and runs no programs that write
     from os import pread
 
 OUTPUT_VARIABLE: Final = "ANTITHESIS_SDK_LOCAL_OUTPUT"
+VOIDSTAR: Final = Path("/usr/lib/libvoidstar.so")
+"""The library of the Antithesis platform. An SDK that can load it ignores `OUTPUT_VARIABLE`."""
+VOIDSTAR_PROBLEM: Final = (
+    f"loaded {VOIDSTAR}, which takes the assertions of an SDK; remove that file, or move it to another folder if a "
+    "program is linked with it"
+)
 
 MAX_FILE_BYTES: Final = 64 << 20
 """The maximum bytes of assertions and events to read from one file."""
@@ -134,6 +140,17 @@ class GrowingFile:
         self._overlap = b""
 
 
+def has_loaded_voidstar(pids: Iterable[int]) -> bool:
+    """Return whether one of these processes has loaded `VOIDSTAR`. `pids` is read only if that file exists."""
+    if access(VOIDSTAR, F_OK):
+        mapping = bytes(VOIDSTAR.resolve()) + b"\n"
+        for pid in pids:
+            with suppress(OSError):  # It has ended.
+                if mapping in Path(f"/proc/{pid}/maps").read_bytes():
+                    return True
+    return False
+
+
 def folder_of(server: str, workspace: Path) -> Path:
     """Return the folder for a server's assertion files. It is outside the data directory, safe from disk faults."""
     return workspace / f"assertions-{quote(server, safe='')}"
@@ -166,6 +183,10 @@ class AssertionFiles:
         for path in self._paths:
             if path in self._open or (access(path, F_OK) and self._follow(path)):
                 self._open[path].poll(offset)
+
+    def report_voidstar(self) -> None:
+        """Report that a process has loaded `VOIDSTAR`."""
+        self._deliver(Chunk(VOIDSTAR.name, is_last=True, problem=VOIDSTAR_PROBLEM))
 
     def end(self, offset: int | None = None) -> None:
         """After the server exits, deliver the rest of every file in its folder, and remove the folder."""

@@ -9,7 +9,7 @@ from typing import Final
 from splitbrain.errors import ContractError
 from splitbrain.nemesis.family import Family
 
-from ..assertions.files import AssertionFiles, Deliver
+from ..assertions.files import AssertionFiles, Deliver, has_loaded_voidstar
 from ..processes.server_processes import ServerProcesses
 from ..processes.workspace import Process
 from .node import Node
@@ -66,6 +66,8 @@ class ProcessNode(Node):
 
     def kill(self, family: Family = "kill") -> None:
         """Kill the node's processes, collect their last assertions and close the pipes."""
+        if has_loaded_voidstar(self._processes.live_pids()):
+            self.assertions.report_voidstar()
         self._processes.kill()
         self.assertions.end()
         if self.up:

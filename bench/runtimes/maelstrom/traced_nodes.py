@@ -35,6 +35,7 @@ class TracedNode(Node):
     ) -> None:
         super().__init__(name, log)
         self.machine = Machine(simulation, name, self._after_time_slice)
+        self.machine.on_voidstar = assertions.report_voidstar
         # A change to a directory is durable only after a sync of that directory, which is all that POSIX guarantees.
         self.disk = TracedDisk(simulation, self.machine.number, name, SyncScope.DIRECTORY)
         self.assertions = assertions

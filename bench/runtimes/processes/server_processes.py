@@ -8,7 +8,7 @@ import os
 import signal
 import subprocess
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
@@ -57,14 +57,18 @@ class ServerProcesses:
         codes = {process.poll() for process in self._started}
         return next((number for number in BUG_SIGNALS if -number in codes), 0)
 
+    def live_pids(self) -> Iterator[int]:
+        """Search for the processes, once the result is iterated."""
+        return marked_pids(self._mark, {process.pid for process in self._started})
+
     def all(self) -> list[Process]:
         """Return all the server's live processes, with their start times."""
-        found = ((pid, start_time_of(pid)) for pid in self._live_pids())
+        found = ((pid, start_time_of(pid)) for pid in self.live_pids())
         return [Process(pid, started) for pid, started in found if started is not None]
 
     def terminate(self, number: int) -> bool:
         """Signal each process without a parent among them, unless it was signaled before. Return whether any remain."""
-        running = set(self._live_pids())
+        running = set(self.live_pids())
         descendants = {descendant.pid for pid in running for descendant in process_tree(pid)[1:]}
         for pid in running - descendants - self._terminated:
             self._terminated.add(pid)
@@ -117,16 +121,13 @@ class ServerProcesses:
         if not any(state(pid) not in "ZX" for pid in self._daemon_pids):  # Scan again only if no known daemon is alive.
             running = [process.pid for process in self._started if process.poll() is None]
             descendants = {descendant.pid for pid in running for descendant in process_tree(pid)}
-            self._daemon_pids = [pid for pid in self._live_pids() if pid not in descendants]
+            self._daemon_pids = [pid for pid in self.live_pids() if pid not in descendants]
         return bool(self._daemon_pids)
 
     def _signal(self, number: int) -> list[int]:
         """Signal all live processes, and return their pids."""
-        pids = self._live_pids()
+        pids = list(self.live_pids())
         for pid in pids:
             with suppress(ProcessLookupError):
                 os.kill(pid, number)
         return pids
-
-    def _live_pids(self) -> list[int]:
-        return list(marked_pids(self._mark, {process.pid for process in self._started}))

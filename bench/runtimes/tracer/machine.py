@@ -50,6 +50,8 @@ class Machine:
         """Set if file system calls are recorded."""
         self.lines: Recorder | None = None
         """Set if source lines are recorded."""
+        self.on_voidstar: Callable[[], None] = lambda: None
+        """Is called when a program opens the library that takes an SDK's assertions (assertions/files.py)."""
         self._simulation = simulation
         self._tracer = simulation.tracer
         self._loop = simulation.loop
@@ -164,6 +166,9 @@ class Machine:
         """
         prefix, _, details = query.partition(b"\0")
         kind = prefix.decode()
+        if kind == "voidstar":
+            self.on_voidstar()
+            return b""
         if kind in REPORT_KINDS:
             self._simulation.data_flow.on_report(self.name, kind, details, self._loop.now())
             return b""

@@ -168,7 +168,11 @@ inline void on_open(Thread& thread, const std::string& path) {
     if (!(thread.argument(index + 1) & O_CREAT) && is_in_hidden_pycache(thread, path)) throw SyscallError{ENOENT};
     if (auto text = simulated_content(thread, path)) return open_with_content(thread, index, *text);
     if (auto text = resolver_file(thread.process, path)) return open_with_content(thread, index, *text);
-    if (!(thread.argument(index + 1) & (O_CREAT | O_TRUNC))) return;
+    if (!(thread.argument(index + 1) & (O_CREAT | O_TRUNC))) {
+        // An assertion SDK prefers this library to its file (`VOIDSTAR` in bench/runtimes/assertions/files.py).
+        if (path == "/usr/lib/libvoidstar.so" && execute(thread, thread.call()) >= 0) ask_bench("voidstar");
+        return;
+    }
     int descriptor = execute(thread, thread.call());
     if (descriptor < 0) return;
     const CachedFd& file = cached_fd(thread, descriptor);
