@@ -51,10 +51,12 @@ class Origin(msgspec.Struct, frozen=True, omit_defaults=True, order=True):
     @property
     def is_bug_signal(self) -> bool:
         """Whether a process died of one of the `BUG_SIGNALS`."""
-        return self.died_of(*BUG_SIGNALS)
+        return self.died_of(*(each.name for each in BUG_SIGNALS))
 
-    def died_of(self, *signals: int) -> bool:
-        return any(self.error in (exit_name(-each), exit_name(SHELL_SIGNAL_OFFSET + each)) for each in signals)
+    def died_of(self, *names: str) -> bool:
+        """Whether a process died of one of these signals. They are named, because Windows lacks some."""
+        shell_codes = (exit_name(SHELL_SIGNAL_OFFSET + each) for each in signal.Signals if each.name in names)
+        return self.error in (*names, *shell_codes)
 
     @property
     def is_ordinary_exit(self) -> bool:
@@ -80,7 +82,7 @@ def may_excuse(excuse: str, origin: Origin | None) -> bool:
     if excuse == SHUTDOWN:
         exception = origin.reason.partition(":")[0]
         has_stack_trace = origin.file and not exception.endswith(INTERRUPTIONS)
-        return not (has_stack_trace or origin.died_of(signal.SIGABRT, signal.SIGBUS))
+        return not (has_stack_trace or origin.died_of("SIGABRT", "SIGBUS"))
     return excuse in (ROUTINE, DISK_STALL, *FAMILIES)
 
 
