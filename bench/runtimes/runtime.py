@@ -162,8 +162,26 @@ class StoppedProcess(Struct, frozen=True):
     virtual_ids: Mapping[int, int]
 
 
+class FatalSignal(Struct, frozen=True):
+    """A signal, such as SIGSEGV, that is about to end a process of `node`. `thread` is an id in the run."""
+
+    node: str
+    name: str
+    thread: int
+
+
+class StoppedAtSignal(BaseException):
+    """Abandons a run at a signal. It is no `Exception`, which could be taken for an error of the user's code."""
+
+    def __init__(self, signal: FatalSignal) -> None:
+        self.signal = signal
+
+
 class TracedRuntime(Runtime, Protocol):
     """A runtime whose servers run under the tracer."""
+
+    def watch_signals(self, should_stop: Callable[[FatalSignal], bool]) -> None:
+        """Ask before each fatal signal. After True, the runtime raises StoppedAtSignal, and the process still lives."""
 
     def release(self) -> Mapping[str, Sequence[StoppedProcess]]:
         """Stop the servers permanently, so that a debugger can attach. Return each server's processes."""

@@ -21,7 +21,7 @@ from ..processes.clients.mailbox import Mailbox
 from ..processes.clients.worker import WorkerCode, WorkerLocation
 from ..processes.networks.link import FaultyNetwork
 from ..processes.workspace import Workspace
-from ..runtime import RuntimeRecord, StoppedProcess
+from ..runtime import FatalSignal, RuntimeRecord, StoppedProcess
 from . import adapter_calls
 from .programs import chosen_programs, find
 from .secret_mask import SecretMask
@@ -129,6 +129,9 @@ class Backend(ABC):
 
     def block_writes(self, name: str, time: int) -> None:  # noqa: B027
         """Block a server's file changes for `time` nanoseconds. Only for backends that fire the `writes` trigger."""
+
+    def watch_signals(self, should_stop: Callable[[FatalSignal], bool]) -> None:
+        raise NotImplementedError
 
     def release(self, name: str) -> list[StoppedProcess]:
         """Stop a server permanently, so that a debugger can attach. Called only on a backend with a tracer."""

@@ -57,7 +57,7 @@ from ..processes.networks.round_trips import RoundTrips
 from ..processes.recorder import Recorder
 from ..processes.timers import Timers
 from ..processes.workspace import Workspace, clean, start_time_of
-from ..runtime import RuntimeRecord, StoppedProcess
+from ..runtime import FatalSignal, RuntimeRecord, StoppedProcess
 from .adapter_errors import calling
 from .admin_calls import AdminCalls
 from .backend import CLIENTS, Backend
@@ -341,6 +341,9 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
 
     def activity(self) -> Activity:
         return self._backend.activity()
+
+    def watch_signals(self, should_stop: Callable[[FatalSignal], bool]) -> None:
+        self._backend.watch_signals(should_stop)
 
     def release(self) -> dict[str, list[StoppedProcess]]:
         """Stop simulated servers permanently, so that a debugger can attach. Return their processes."""

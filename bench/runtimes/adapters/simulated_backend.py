@@ -41,7 +41,7 @@ from ..processes.clients.launcher import Launcher, ProcessLauncher
 from ..processes.clients.worker import WorkerCode, WorkerLocation
 from ..processes.recorder import MAX_LINE_CHARS, MAX_LINES
 from ..processes.workspace import Workspace
-from ..runtime import RuntimeLog, RuntimeRecord, StoppedProcess
+from ..runtime import FatalSignal, RuntimeLog, RuntimeRecord, StoppedProcess
 from ..tracer.assertion_files import traced_files
 from ..tracer.capture import PacketCapture
 from ..tracer.changes import SyncScope
@@ -205,6 +205,10 @@ class SimulatedBackend(Backend):
 
     def block_writes(self, name: str, time: int) -> None:
         self._machines[name].block_writes(time)
+
+    def watch_signals(self, should_stop: Callable[[FatalSignal], bool]) -> None:
+        self._simulation.stops_at_signal = lambda signal: signal.node in self.addresses and should_stop(signal)
+        self._simulation.report_points("signal")
 
     def release(self, name: str) -> list[StoppedProcess]:
         return self._machines[name].release()

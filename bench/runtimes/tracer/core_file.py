@@ -4,6 +4,7 @@ gdb writes host ids, but the C library's memory holds the run's ids, so a debugg
 """
 
 import mmap
+import os
 import struct
 from collections.abc import Iterator
 from pathlib import Path
@@ -20,6 +21,12 @@ def inner_id(thread: int | str) -> int:
     """Return the id of a live thread or process in its innermost PID namespace."""
     status = Path(f"/proc/{thread}/status").read_bytes()
     return int(status.partition(b"\nNSpid:")[2].partition(b"\n")[0].split()[-1])
+
+
+def thread_number(process: StoppedProcess, virtual_id: int) -> int:
+    """Return the number that gdb gives a thread when it attaches. It numbers them in the order of /proc."""
+    threads = os.listdir(f"/proc/{process.pid}/task")
+    return 1 + [process.virtual_ids.get(inner_id(thread)) for thread in threads].index(virtual_id)
 
 
 def renumber_threads(core: Path, process: StoppedProcess) -> None:

@@ -2,14 +2,14 @@
 
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from signal import SIGTERM
+from signal import SIGTERM, Signals
 from typing import TYPE_CHECKING, Final
 
 from splitbrain.nemesis.injection.point_kinds import FILE, KINDS, Namer
 from splitbrain.support.units import MILLISECOND
 from splitbrain.systems.random_streams import derive
 
-from ..runtime import StoppedProcess
+from ..runtime import FatalSignal, StoppedAtSignal, StoppedProcess
 from .data_flow import REPORT_KINDS
 from .file_calls import FileCalls
 from .simulation import Simulation
@@ -57,6 +57,8 @@ class Machine:
         self._loop = simulation.loop
         self._on_slice = on_slice
         self._address = address
+        self._fatal_signal: FatalSignal | None = None
+        """The signal at which one of its threads is permanently stopped."""
         self._namers: dict[str, Namer] = {}
         """For each kind of crash point, the object that turns the tracer's details into a named point."""
 
@@ -169,6 +171,11 @@ class Machine:
         if kind == "voidstar":
             self.on_voidstar()
             return b""
+        if kind == "signal":
+            signal, thread = map(int, details.split())
+            fatal = FatalSignal(self.name, Signals(signal).name, thread)
+            self._fatal_signal = fatal if self._simulation.stops_at_signal(fatal) else None
+            return b"1" if self._fatal_signal else b""
         if kind in REPORT_KINDS:
             self._simulation.data_flow.on_report(self.name, kind, details, self._loop.now())
             return b""
@@ -187,6 +194,8 @@ class Machine:
         return b"1" if stops else b""
 
     def end_slice(self, reply: "Reply", lasts: int) -> None:
+        if self._fatal_signal is not None:
+            raise StoppedAtSignal(self._fatal_signal)
         result = Slice.of(reply)
         self.exit_code = result.code
         self.bug_signal = self.bug_signal or result.bug_signal

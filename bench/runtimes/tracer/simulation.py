@@ -25,6 +25,7 @@ from splitbrain.systems.random_streams import derive
 
 from ...definition.dates import SEEDED
 from ..permission_hints import remedy
+from ..runtime import FatalSignal
 from .call_log import ADAPTER, TracerFiles
 from .data_flow import DataFlow
 from .isolation import has_random_addresses
@@ -112,6 +113,8 @@ class Simulation:
         """Notifies the injector of a machine's disk event (`Slice.disk_event`). Set by the runtime."""
         self.at_point: Callable[[str, Point], bool] = lambda machine, point: False
         """Asks the injector whether a fault starts at the crash point that a machine reached. Set by the runtime."""
+        self.stops_at_signal: Callable[[FatalSignal], bool] = lambda signal: False
+        """Decides whether to stop before a signal ends a process, after `report_points("signal")`."""
 
         self.machines: dict[str, Machine] = {}
         self._is_overloaded = False

@@ -1,5 +1,6 @@
 // The kernel delivers signals. The tracer checks for pending ones, because they must interrupt simulated waits.
 #pragma once
+#include "../points.hpp"
 #include "../waits.hpp"
 
 namespace tracer {
@@ -98,8 +99,21 @@ inline void on_sigtimedwait(Thread& thread) {
     };
 }
 
+// Ask the bench whether to stop a thread for good, for a debugger, before a signal ends its process with a core dump.
+inline bool stops_at_fatal_signal(Thread& thread, int signal) {
+    static const std::set<int> fatal = {SIGSEGV, SIGILL, SIGFPE, SIGBUS, SIGABRT, SIGTRAP};
+    if (!enabled_queries.count("signal") || !fatal.count(signal)) return false;
+    if (Dispositions set = dispositions(thread); (set.caught | set.ignored) & signal_bit(signal)) return false;
+    std::string details = std::to_string(signal) + ' ' + std::to_string(isolation->virtual_id(thread.id));
+    if (ask_bench(std::string("signal") + '\0' + details).empty()) return false;
+    thread.node().is_at_fault_point = true;
+    thread.wait.emplace().restart = Restart::uninterruptible;
+    return true;
+}
+
 // The signal to deliver when the kernel offers this one. Stopping a process would need job control.
 inline int signal_to_deliver(Thread& thread, int signal) {
+    if (stops_at_fatal_signal(thread, signal)) return 0;
     if (signal != SIGSTOP) return signal;
     thread.node().warnings.insert("sent SIGSTOP, which is not simulated, and had no effect");
     return 0;
