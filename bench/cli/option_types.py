@@ -1,7 +1,7 @@
 """Command-line option types: integers, durations and memory sizes."""
 
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any, Literal, TypeVar
 
 import click
 
@@ -20,6 +20,10 @@ def duration(text: str) -> int:
             f"{text!r} is not a duration: expected a number and a unit ({', '.join(UNITS)}), as in 20s"
         )
     return length
+
+
+def duration_or_crash(text: str) -> int | Literal["crash"]:
+    return "crash" if text == "crash" else duration(text)
 
 
 def integer_option(name: str, *, help: str, default: int | None = None, low: int = 1) -> Callable[[F], F]:
