@@ -62,6 +62,7 @@ from ..storage.run_directory import Results, read_cost, read_results, with_saved
 from ..time_budget import OutOfTime, TimeBudget
 from ..verdict_guard import VerdictGuard
 from .common_options import runs_dir, shrinking
+from .debug_hint import debug_hint
 from .foreign_runs import inspecting
 from .help import Command
 from .jobs import jobs_option
@@ -165,6 +166,7 @@ def explain_run(
         hints: list[Line] = []
         if catalogue.may_load():
             hints += simulator_hint(test, results.record)
+            hints += debug_hint(test, results.record, path) if can_rerun else ()
             remarks = [*remarks, *stale_read_hint(test, results.violation, results.record.effects)]
         if (path / REPORT).exists():
             pointers.append(Line(f"Report: {path / REPORT}", "dim"))

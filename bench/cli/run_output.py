@@ -33,6 +33,7 @@ from ..storage.run_directory import CAPTURE, DATA, LOGS, Results, link_latest, w
 from ..time_budget import TimeBudget
 from ..verdict_guard import VerdictGuard
 from .commands import preserve_failure_exit
+from .debug_hint import debug_hint
 from .jobs import jobs
 from .simulator_hint import simulator_hint
 from .stale_read_hint import stale_read_hint
@@ -288,7 +289,8 @@ def _next_steps(result: RunResult) -> list[Line]:
     if runtime_kind_for(result.test).inspect is None and (result.exit_code or verbosity() == "verbose"):
         artifacts.append(("Logs", LOGS))
     more = (Line(f"{label}: {display_path(result.directory / name)}", "dim") for label, name in artifacts)
-    return [*simulator_hint(result.test, result.record), *more, *_packet_hints(result.record)]
+    hints = (*simulator_hint(result.test, result.record), *debug_hint(result.test, result.record, result.directory))
+    return [*hints, *more, *_packet_hints(result.record)]
 
 
 def _packet_hints(record: RunRecord) -> list[Line]:

@@ -20,6 +20,7 @@ from ...metrics.fault_phase import under_faults
 from ...metrics.latency import LatencyStats, counts, filled_columns
 from ...model.assertions import Assertion
 from ...model.checked_run import CheckedRun
+from ...model.signal_crash import has_replayable_signal
 from ...trace.from_history import trace_of_history
 from ...trace.stuck_operation import stuck_operation
 from ..charts import Charts, charts
@@ -64,6 +65,11 @@ class RunView:
         if self.run.trace and self.trace.events:
             return "trace"
         return "counterexample" if self.explanations else "summary"
+
+    @property
+    def can_stop_at_crash(self) -> bool:
+        """Whether `replay --stop-at crash` applies to the run."""
+        return self.trace.can_stop and not self.is_redacted and has_replayable_signal(self.run.record)
 
     @property
     def details(self) -> list[str]:
