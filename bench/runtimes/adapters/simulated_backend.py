@@ -41,7 +41,7 @@ from ..processes.clients.launcher import Launcher, ProcessLauncher
 from ..processes.clients.worker import WorkerCode, WorkerLocation
 from ..processes.recorder import MAX_LINE_CHARS, MAX_LINES
 from ..processes.workspace import Workspace
-from ..runtime import RuntimeLog, RuntimeRecord, StoppedProcess
+from ..runtime import FatalSignal, RuntimeLog, RuntimeRecord, StoppedProcess
 from ..tracer.assertion_files import traced_files
 from ..tracer.capture import PacketCapture
 from ..tracer.changes import SyncScope
@@ -154,6 +154,8 @@ class SimulatedBackend(Backend):
         if self.config.pads_environment:
             variables = {**PADDING_VARIABLES, **variables}
         process = TracedLauncher(simulation, self.clock, address, self._log, variables, WORKER_MODULES)
+        if self.assertions is not None:
+            process.machine.on_voidstar = self.assertions.report_voidstar
         self._machines |= dict.fromkeys(self.clients, process.machine)
         launcher = ProcessLauncher(process, adapter, by_name)
         # The time that Python takes to load modules depends on where it finds them, and must not shift the run.
@@ -203,6 +205,10 @@ class SimulatedBackend(Backend):
 
     def block_writes(self, name: str, time: int) -> None:
         self._machines[name].block_writes(time)
+
+    def watch_signals(self, should_stop: Callable[[FatalSignal], bool]) -> None:
+        self._simulation.stops_at_signal = lambda signal: signal.node in self.addresses and should_stop(signal)
+        self._simulation.report_points("signal")
 
     def release(self, name: str) -> list[StoppedProcess]:
         return self._machines[name].release()
