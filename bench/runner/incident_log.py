@@ -56,13 +56,14 @@ class IncidentLog:
         self._journal.write(NemesisEvent(what="lost", time=now, targets=(server,), detail=detail))
 
     def crashed(self, event: Crashed, now: int, run_started_at: int) -> None:
+        time = min(now, max(now - event.age, run_started_at))  # A report from the startup gets the time 0.
         message = event.sentence
         if event.details:
-            message = with_time(message, now - run_started_at, event.details)
+            message = with_time(message, time - run_started_at, event.details)
         crash = Crash(
             node=event.node,
             sentence=encodable(message),
-            time=now,
+            time=time,
             excuse=event.ignore_reason,
             traceback=event.traceback,
             origin=event.origin,
@@ -73,5 +74,5 @@ class IncidentLog:
         self.crashes.append(crash)
         targets = (event.node,) if event.node else ()
         self._journal.write(
-            NemesisEvent(what="crash", time=now, targets=targets, detail=released_wording(crash.sentence))
+            NemesisEvent(what="crash", time=time, targets=targets, detail=released_wording(crash.sentence))
         )

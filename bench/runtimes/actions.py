@@ -125,7 +125,7 @@ class HostLost(Struct, frozen=True):
 
 
 class Crashed(Struct, frozen=True):
-    """A server exited unexpectedly, or the system's code raised an exception. See `Crash` in the run record.
+    """A server exited unexpectedly or logged a failure, or the system's code raised an exception. See `Crash`.
 
     If there are `details`, the runner puts the time of the crash between `sentence` and them.
     """
@@ -139,6 +139,8 @@ class Crashed(Struct, frozen=True):
     server: str = ""  # The server that failed to restart, for a crash without a `node`.
     log: tuple[str, ...] = ()
     """The log lines that the message quotes."""
+    age: int = 0
+    """How long ago it happened, in nanoseconds. A report in a log takes a while to recognize."""
 
 
 class InvariantBroken(Struct, frozen=True):
