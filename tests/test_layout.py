@@ -66,7 +66,8 @@ ORDERS = {
             "capabilities",
             "kind",
         ),
-        *("bundle", "assertions", "base", "nodes", "services", "processes", "shims", "ssh", "tracer", "network_advice"),
+        *("bundle", "assertions", "logs", "base", "nodes", "services", "processes", "shims", "ssh", "tracer"),
+        "network_advice",
         *("simulated", "local", "adapters", "maelstrom", "live_cluster", "registry"),
     ),
 }

@@ -61,7 +61,7 @@ _GO_FRAME = re.compile(r"\S+\(.*\)|\[signal .*")
 
 _SOURCE_LOCATION = re.compile(r'[ (\t/"]([^\s/"():]+\.\w+)(?:", line |:)(\d+)(?:, in (\S+))?')
 """Captures the file, line number and optional function of a stack frame."""
-_LIBRARY_FRAME = re.compile(
+LIBRARY_FRAME = re.compile(
     r"node:|node_modules|site-packages|/lib/python|/src/runtime/|java\.base/|<anonymous>|<string>"
 )
 """Matches stack frames outside the program's own code."""
@@ -249,7 +249,7 @@ def _innermost_frame(lines: Sequence[str], error_index: int) -> re.Match[str] | 
     has_python_header = len(frames_innermost_first) < error_index  # The backward scan has stopped at a header.
     if not has_python_header:
         frames_innermost_first = list(takewhile(_is_frame, lines[error_index + 1 :]))
-    locations = (_SOURCE_LOCATION.search(line) for line in frames_innermost_first if not _LIBRARY_FRAME.search(line))
+    locations = (_SOURCE_LOCATION.search(line) for line in frames_innermost_first if not LIBRARY_FRAME.search(line))
     return next(filter(None, locations), None)
 
 
@@ -327,7 +327,7 @@ def origin_of_exit(code: int | None, log: Path, since: int = 0) -> Origin:
 
     # The logged error ended the program. Mask its variable parts, and find its source location.
     error = _error_at(lines, index)
-    reason = _without_values(error)
+    reason = without_values(error)
     if traceback := traceback_ending_at(lines, index):
         reason = traceback.without_variable_words(reason)
 
@@ -359,10 +359,10 @@ def _logged_reason(error: re.Match[str]) -> str:
     """Extract `disk full` from `level=fatal msg="disk full"`. Quoted text would otherwise be masked as a value."""
     message = ": ".join(_MESSAGE_FIELD.findall(error.string)).replace('\\"', '"')
     is_structured = re.search(r'\b(msg|message)[="]', error.string)
-    return _without_values(_REQUEST_FIELD.sub("…", message if message and is_structured else error[0]))
+    return without_values(_REQUEST_FIELD.sub("…", message if message and is_structured else error[0]))
 
 
-def _without_values(error: str) -> str:
+def without_values(error: str) -> str:
     # A key becomes a digit, because `normalize_message` masks words with digits: `x` and `k3` then look alike.
     return normalize_message(_KEY.sub("0", _PATH.sub("…", error)))
 

@@ -1,0 +1,116 @@
+"""A failure in a server's log, as data: its error, its stack traces, and the frame that identifies it."""
+
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+from enum import IntEnum
+from pathlib import PurePosixPath
+from typing import Final, NamedTuple
+
+from splitbrain.reports.model.origin import CRASH, Origin
+
+from ..crash import MAX_TAIL_CHARS, without_values
+
+MAX_SHOWN_FRAMES: Final = 8
+_ERROR_STEM: Final = re.compile(r"[A-Za-z][A-Za-z_. -]{2,60}")
+
+
+class Owner(IntEnum):
+    """The author of a frame's code. A lower value is more likely to contain the bug."""
+
+    PROGRAM = 0
+    DEPENDENCY = 1
+    RUNTIME = 2
+
+
+class Frame(NamedTuple):
+    """A stack frame. Without debug information, `path` is that of the binary, and `line` is 0."""
+
+    owner: Owner
+    path: str
+    line: int
+    function: str = ""
+
+    @property
+    def file(self) -> str:
+        return PurePosixPath(self.path).name
+
+    def __str__(self) -> str:
+        location = f"{self.file}:{self.line}" if self.line else self.file
+        return f"{location} in {self.function}" if self.function else location
+
+
+class Stack(NamedTuple):
+    """The `frames` are innermost first, and there is at least one."""
+
+    frames: Sequence[Frame]
+    title: str = ""
+
+    @property
+    def culprit(self) -> Frame:
+        """The innermost frame in the program's own code, or else in a dependency, or else in the runtime."""
+        return min(self.frames, key=lambda frame: frame.owner)
+
+
+@dataclass(frozen=True)
+class Report:
+    """One logged failure.
+
+    Attributes:
+        kind: Such as `panic`. It is stored in origins, so do not reword it.
+        error: The message, such as `KeyError: 'x'`.
+        stacks: One stack trace, or one for each access of a race. A match of the user's pattern has none.
+        reason: The part of the error that is the same in every run. By default, its values are masked.
+        is_in_main_thread: Whether the process usually exits next.
+    """
+
+    kind: str
+    error: str
+    stacks: Sequence[Stack] = ()
+    reason: str = ""
+    is_in_main_thread: bool = False
+
+    @property
+    def culprit(self) -> Frame | None:
+        """The frame to blame. Either access of a race may come first, so the choice ignores their order."""
+        return min((stack.culprit for stack in self.stacks), default=None)
+
+    @property
+    def summary(self) -> str:
+        """For example, `KeyError: 'x' (store.py:42 in apply)`."""
+        error = self.error[:MAX_TAIL_CHARS]
+        return f"{error} ({self.culprit})" if self.culprit else error
+
+    @property
+    def origin(self) -> Origin:
+        reason = self.reason or without_values(self.error[:MAX_TAIL_CHARS])
+        if (frame := self.culprit) is None:
+            return Origin(CRASH, reason, self.kind)
+        return Origin(CRASH, reason, self.kind, file=frame.file, function=frame.function, line=frame.line)
+
+    @property
+    def traceback(self) -> tuple[str, ...]:
+        """The frames outside the runtime, outermost first, as for the crash of a Python node."""
+        lines: list[str] = []
+        for stack in self.stacks:
+            frames = [frame for frame in stack.frames if frame.owner != Owner.RUNTIME] or stack.frames
+            start = max(0, frames.index(stack.culprit) - 1)  # Keep the call that failed, but not a library's internals.
+            shown = reversed(frames[start : start + MAX_SHOWN_FRAMES // len(self.stacks)])
+            lines += (f"{stack.title}:", *(f"  {frame}" for frame in shown)) if stack.title else map(str, shown)
+        return tuple(lines)
+
+    @property
+    def ignore_pattern(self) -> str:
+        r"""A regular expression for the `summary` of this failure in any run, such as `KeyError.* in apply\)`.
+
+        It has no quotes or dollar signs, so that it can be pasted into Python, YAML or a shell.
+        """
+        if (frame := self.culprit) is None:  # The words of the line, because its numbers differ between runs.
+            return ".*".join(re.findall(r"\b[A-Za-z_]+\b", self.summary)[:8]) or _escaped(self.summary)
+        stem = _ERROR_STEM.search(self.error[:MAX_TAIL_CHARS])
+        location = f" in {frame.function}" if frame.function else f"({frame}"  # Edits move lines, but not functions.
+        return f"{stem[0].strip() if stem else ''}.*{_escaped(location)}\\)"
+
+
+def _escaped(text: str) -> str:
+    return re.sub(r"""['"$]""", ".", re.sub(r"[\\^.*+?()\[\]{}|]", r"\\\g<0>", text))
