@@ -14,6 +14,7 @@ whereas `ContractError` ends the run.
 """
 
 import fcntl
+import os
 import random
 import re
 import time
@@ -27,6 +28,7 @@ from splitbrain.errors import ContractError
 from splitbrain.histories.event import Invocation
 from splitbrain.support.units import Duration
 from splitbrain.systems.database import Adapter, Check, Connection, Group, Program, ProgramAborted, Site, Unknown
+from splitbrain.systems.log_patterns import LogPatterns
 
 from ..runtimes.adapters.application_contract import JOB_FILE, QUIET_FILE
 from ..runtimes.assertions.files import folder_of
@@ -66,6 +68,7 @@ class DeployedService:
     """For a job: whether it runs again after a failure."""
     may_be_killed: bool = False
     """For a job: whether a fault may interrupt it."""
+    log_patterns: LogPatterns = field(default_factory=LogPatterns)
 
 
 @dataclass
@@ -170,6 +173,17 @@ class Application(Adapter):
         seconds = TIMEOUT_FRACTION * site.timeout if seconds is None else seconds
         must_pass = name.startswith(ANYTIME) and self._is_for_antithesis(name)
         return _log_output(name, execute(name, command, variables, seconds, must_pass=must_pass))
+
+    def _log_patterns(self, site: Site | None = None) -> LogPatterns:
+        if site is None:
+            return LogPatterns()
+        service = self._service_of(site)
+        files = []
+        for file in service.log_patterns.files:
+            path = service.container.stored_file(site.name, file.name, self.disks)
+            assert path is not None  # declare.py has checked it.
+            files.append(file._replace(path=os.path.relpath(path, WORKSPACE / site.name)))
+        return replace(service.log_patterns, files=files)
 
     def _is_for_antithesis(self, name: str) -> bool:
         """Return whether the test follows the Antithesis convention of handling faults and retries itself."""

@@ -46,6 +46,8 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     images: str | list[str] = []
     options: dict[str, list[str]] = {}
     expiry: bool | None = None
+    fail_on_log: list[str] = []
+    ignore_in_log: list[str] = []
 
 
 @dataclass(frozen=True)

@@ -80,6 +80,15 @@ class Container:
                     else:
                         entry.unlink()
 
+    def stored_file(self, name: str, file: str, disks: Mapping[str, str]) -> Path | None:
+        """Return where a container's file is stored, or None if only the container can see it."""
+        path = PurePosixPath(os.path.normpath(file))
+        mounts = (mount for mount in reversed(self.mounts) if mount.kind != "folder")
+        innermost = next((mount for mount in mounts if path.is_relative_to(mount.target)), None)
+        if innermost is None or innermost.kind not in ("disk", "empty", "memory", "file"):
+            return None
+        return _storage_path(name, innermost, disks) / path.relative_to(innermost.target)
+
     def wrap_command(self, name: str, command: Sequence[str]) -> list[str]:
         """Wrap `command` so that it runs in the container."""
         return [*self.entry, f"--root={_home(name) / 'mounts'}", "--", *command]

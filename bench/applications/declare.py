@@ -18,6 +18,7 @@ from splitbrain.errors import UsageError
 from splitbrain.support.units import SECOND, seconds_of
 from splitbrain.systems.database import SERVER, Group
 from splitbrain.systems.external.declare import external, server_name
+from splitbrain.systems.log_patterns import LogPatterns, log_patterns
 from splitbrain.systems.running.clients import client_named
 from splitbrain.systems.system import System, Tolerance
 
@@ -236,7 +237,21 @@ def _deploy(loaded: _LoadedProject, name: str) -> DeployedService:
     is_server = image.server or (is_dependency and service.build is None)
     ports = service.ports or (image.ports if is_server else ())
     group = _group_name(name, services)
-    return DeployedService(container, [server_name(group, number) for number in numbers], ports, group)
+    names = [server_name(group, number) for number in numbers]
+    return DeployedService(container, names, ports, group, log_patterns=_log_patterns(loaded, name))
+
+
+def _log_patterns(loaded: _LoadedProject, name: str) -> LogPatterns:
+    """Return the patterns of a service, together with those for all services."""
+    own, settings = loaded.project.services[name].log_patterns, loaded.project.settings
+    for file in own.files:
+        if loaded.containers[name].stored_file(name, file.name, {}) is None:
+            raise UsageError(
+                f"services.{name}: x-splitbrain.fail_on_log: {file.name} cannot be read: use an absolute path, and "
+                "mount a volume at its folder"
+            )
+    advice = f"add to the service {name}: x-splitbrain: {{ignore_in_log: ['PATTERN']}}"
+    return own + log_patterns(settings.fail_on_log, settings.ignore_in_log, "x-splitbrain.", advice)
 
 
 def _plan_startup(

@@ -126,6 +126,8 @@ class Extension(Struct, frozen=True, forbid_unknown_fields=True):
     zeros: bool = True  # whether a power failure may leave trailing zeros in its files
     watchdog: bool | None = None  # whether it may exit while its sync hangs
     expiry: bool | None = None  # whether skipped time may make it fail
+    fail_on_log: list[str | tuple[str, str]] = []
+    ignore_in_log: list[str] = []
 
 
 class ServiceKeys(Struct, frozen=True):

@@ -17,6 +17,7 @@ from typing import Any, Final, Literal
 from msgspec.structs import replace
 
 from splitbrain.errors import UsageError
+from splitbrain.systems.log_patterns import LogPatterns, log_patterns
 
 from ..runtimes.arch.host import host_image_platform
 from .archives import is_runnable
@@ -87,6 +88,7 @@ class Service:
     zeros: bool = True  # whether a power failure may leave trailing zeros in its files
     watchdog: bool | None = None  # whether it may exit while its sync hangs
     expiry: bool | None = None  # whether skipped time may make it fail
+    log_patterns: LogPatterns = field(default_factory=LogPatterns)
     faults: tuple[str, ...] = ()  # the fault types that may hit it
     runs_once: bool = False
     not_applied: tuple[str, ...] = ()
@@ -155,6 +157,7 @@ def service_of(
         zeros=keys.extension.zeros,
         watchdog=keys.extension.watchdog,
         expiry=keys.extension.expiry,
+        log_patterns=log_patterns(keys.extension.fail_on_log, keys.extension.ignore_in_log, "x-splitbrain."),
         faults=tuple(keys.extension.faults),
         runs_once=keys.extension.once,
         not_applied=tuple(sorted(not_applied)),

@@ -52,7 +52,7 @@ def external(
     """Declare a server with an adapter as a system under test.
 
     The servers are named n1, n2, and so on, or after their groups. `external` raises UsageError if the adapter's
-    `groups`, `admin`, `checks`, `refused` or `unknown` are malformed.
+    `groups`, `admin`, `checks`, `refused`, `unknown` or log patterns are malformed.
 
     Args:
         name: The name of the system in reports.
@@ -160,6 +160,7 @@ def _require_valid_adapter(database: Adapter) -> None:
     _require_exception_classes(f"{class_name}.refused", database.refused)
     _require_exception_classes(f"{class_name}.unknown", database.unknown)
     operations_of(database)  # Raises for a malformed `admin`.
+    database._log_patterns()  # Raises for a malformed pattern.
     _require_groups(f"{class_name}.groups", database)
     _require_checks(f"{class_name}.checks", database.checks() if callable(database.checks) else None)
 

@@ -18,6 +18,7 @@ from ..course_lab import CourseLab
 from ..database import SERVER, Adapter, AdminStep, Group, Program, Site
 from ..external.declare import MINORITY, deploy, external, require_start_step
 from ..knobs import Knob, require_knobs
+from ..log_patterns import FailOnLog
 from ..system import NamedWorkload, System, Tolerance
 from .adapter import CommandLine, StoreAdapter, StoreAdapterWithRoles, Text
 from .command import split_command
@@ -53,6 +54,8 @@ def store(
     join: Text = "",
     set_up: Callable[[Site], object] | None = None,
     after_start: Callable[[Site], object] | None = None,
+    fail_on_log: FailOnLog = (),
+    ignore_in_log: Sequence[str] = (),
     unprivileged: bool = False,
     admin: Mapping[str, AdminStep | tuple[AdminStep, AdminStep]] = {},
     groups: Mapping[str, Group] = {},
@@ -94,6 +97,9 @@ def store(
             `{secrets.token}`, and functions and client classes have `site.secrets["token"]`.
         after_start: A function that is called with each server's `Site` after `set_up`, and after each restart once
             the server listens. It is called again if it fails.
+        fail_on_log: Regular expressions for lines of a server's output that fail the run, in addition to the reports
+            of runtimes and sanitizers. A pair such as `("db.log", "PANIC")` applies to a file in its directory.
+        ignore_in_log: Regular expressions for logged reports that do not fail the run.
         unprivileged: True to run the servers as a user other than root.
         admin: Administrative operations to inject as faults, by name. Each is a request such as `"POST /compact"`, a
             function of the server's `Site`, or a pair of these whose second step undoes the first.
@@ -151,6 +157,7 @@ def store(
         raise UsageError(f"store(): writes_to is {writes_to!r:.80}: choose from {', '.join(known)}")
     adapter._announces_roles = lab is not None and lab.reports_roles
     adapter.ports = (port,) if port else ()
+    adapter.fail_on_log, adapter.ignore_in_log = fail_on_log, ignore_in_log
     adapter.unprivileged = unprivileged
     adapter.localhost_ports = localhost_ports
     adapter.groups = _starting_in_turn(groups) if join or "join" in kinds else groups

@@ -39,7 +39,8 @@ JAVA = (
 )
 
 
-def lab(name: str, groups: dict[str, Group]) -> System:
+def lab(name: str, groups: dict[str, Group], **settings: object) -> System:
+    """Declare a lab. `settings` are further arguments of `store`."""
     host = f"{JAVA} -cp {{classpath}} splitbrain.Host {name}"
     client = Process(
         command=host + " client{client} {nodes}",
@@ -65,6 +66,7 @@ def lab(name: str, groups: dict[str, Group]) -> System:
             replaces_clients=False,  # A server may rely on a client's retries.
             suspension_share=0,  # A node handles one event at a time.
         ),
+        **settings,
     )
 
 
