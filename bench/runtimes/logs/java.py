@@ -3,6 +3,7 @@
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field
+from itertools import pairwise
 from typing import Final
 
 from .expected_errors import is_expected
@@ -13,7 +14,8 @@ HEADER: Final = re.compile(r'(?:Exception in thread "(?P<thread>[^"]*)" )+(?P<re
 MAX_OTHER_LINES: Final = 20
 """How many lines of a long message, or of other threads, may interrupt a stack trace."""
 
-_EXCEPTION: Final = re.compile(r"((?:[\w$]+\.)*[A-Z][\w$]*[a-z][\w$]*)(?:: .*|:)?$")
+_USUAL_EXCEPTION: Final = re.compile(r"((?:[\w$]+\.)+[A-Z][\w$]*|[\w$]+(Error|Exception))(:|$)")
+_ANY_EXCEPTION: Final = re.compile(r"[A-Z][\w$]*(:|$)")
 _FRAME: Final = re.compile(r"\tat (?:\S*/)?([\w$.<>-]+)\(([^():]*)(?::(\d+))?\)")
 _RUNTIME_CLASS: Final = re.compile(r"(java|javax|jdk|sun|com\.sun|kotlin|kotlinx|scala|clojure)\.")
 _DEPENDENCY_CLASS: Final = re.compile(r"(io\.netty|io\.grpc|com\.google|com\.fasterxml|org\.apache\.commons)\.")
@@ -50,16 +52,16 @@ def _chain(lines: Sequence[str]) -> list[_Throwable]:
     """Return the exception, followed by its causes."""
     chain: list[_Throwable] = []
     other_lines = 0
-    for line in lines:
+    for line, next_line in pairwise((*lines, "")):
         if chain and (frame := _FRAME.match(line)):
             chain[-1].frames.append(Frame(_owner(frame[1]), frame[2], int(frame[3] or 0), frame[1]))
         elif chain and line.startswith("Caused by: "):
             chain.append(_Throwable(line.removeprefix("Caused by: ")))
-        elif not chain and _EXCEPTION.match(line):
+        elif not chain and (_USUAL_EXCEPTION.match(line) or (_ANY_EXCEPTION.match(line) and _FRAME.match(next_line))):
             chain.append(_Throwable(line))
         elif not line.startswith("\t"):
             other_lines += 1
-            begins_other_trace = chain and chain[-1].frames and _EXCEPTION.match(line)
+            begins_other_trace = chain and chain[-1].frames and _USUAL_EXCEPTION.match(line)
             if begins_other_trace or other_lines > MAX_OTHER_LINES:
                 break
     return chain
