@@ -60,6 +60,7 @@ nav:
       - reference/reports.md
       - reference/external-traces.md
       - reference/results.md
+      - reference/logs.md
       - reference/json.md
       - reference/models.md
       - reference/histories.md

@@ -15,6 +15,7 @@ NIL_MAP = "assignment to entry in nil map (app.go:{} in main.(*store).charge)"
 KEY_ERROR = "KeyError: 'quota' (app.py:4 in quota)"
 NOT_A_NUMBER = 'java.lang.NumberFormatException: For input string: "quota" (App.java:3 in App.quota)'
 OVERFLOW = "signed integer overflow: {} cannot be represented in type 'int' (app.c:13)"
+CLOSURE = "app.rs:13 in app::main::{{closure}}"
 FAILURES = {
     **dict.fromkeys(("go1.19-panic", "go1.19-trimpath"), NIL_MAP.format(17)),
     **dict.fromkeys(("go1.26-panic", "go1.26-json", "go1.26-logfmt"), NIL_MAP.format(18)),
@@ -29,8 +30,8 @@ FAILURES = {
     "gcc12-undefined_stack": OVERFLOW.format("2 + 2147483647"),
     "clang14-undefined": OVERFLOW.format("2147483647 + 2"),
     "rust1.63-assert": "assertion failed: `(left == right)` (app.rs:10)",
-    "rust1.63-backtrace": "slice index starts at 2 but ends at 1 (app.rs:13 in app::main::{{closure}})",
-    "rust1.95-backtrace": "range start index 2 out of range for slice of length 1 (app.rs:13 in app::main::{{closure}})",
+    "rust1.63-backtrace": f"slice index starts at 2 but ends at 1 ({CLOSURE})",
+    "rust1.95-backtrace": f"range start index 2 out of range for slice of length 1 ({CLOSURE})",
     "rust1.95-thread": "called `Result::unwrap()` on an `Err` value: ParseIntError { kind: InvalidDigit } (app.rs:2)",
     **dict.fromkeys(("python3.6-handler", "python3.6-protocol", "python3.11-thread"), KEY_ERROR),
     **dict.fromkeys(("python3.11-task_logging", "python3.13-chained", "python3.13-group"), KEY_ERROR),
