@@ -14,7 +14,7 @@ from .settings import read_text
 
 EXTENSION: Final = "x-splitbrain"
 """The compose file key under which any cluster file key may appear."""
-OF_SIMULATOR: Final = ("environment", "tests", "within", "images", "expiry")
+OF_SIMULATOR: Final = ("environment", "tests", "within", "images", "expiry", "fail_on_log", "ignore_in_log")
 """The extension's keys that only the simulator reads (bench/applications/compose_file.py)."""
 
 

@@ -101,15 +101,17 @@ class Report:
 
     @property
     def ignore_pattern(self) -> str:
-        r"""A regular expression for the `summary` of this failure in any run, such as `KeyError.* in apply\)`.
+        r"""A regular expression for this failure's `summary` in any run: `KeyError.*\(store\.py:\d+ in apply\)`.
 
         It has no quotes or dollar signs, so that it can be pasted into Python, YAML or a shell.
         """
         if (frame := self.culprit) is None:  # The words of the line, because its numbers differ between runs.
             return ".*".join(re.findall(r"\b[A-Za-z_]+\b", self.summary)[:8]) or _escaped(self.summary)
         stem = _ERROR_STEM.search(self.error[:MAX_TAIL_CHARS])
-        location = f" in {frame.function}" if frame.function else f"({frame}"  # Edits move lines, but not functions.
-        return f"{stem[0].strip() if stem else ''}.*{_escaped(location)}\\)"
+        location = _escaped(str(frame))
+        if frame.function:  # Edits move lines, but not functions.
+            location = location.replace(f":{frame.line} in ", r":\d+ in ")
+        return rf"{stem[0].strip() if stem else ''}.*\({location}\)"
 
 
 def _escaped(text: str) -> str:

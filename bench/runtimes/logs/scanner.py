@@ -36,9 +36,12 @@ _FORMATS: Final[Sequence[tuple[re.Pattern[str], Parser]]] = (
     (python.HEADER, python.parse),
     (python.ASYNCIO_HEADER, python.parse_asyncio),
 )
-_KEYWORDS: Final = ("panic", "DATA RACE", "Sanitizer", "runtime error", "xception", "Process ", "call failed")
+_KEYWORDS: Final = (
+    *("panic serving ", " panicked at ", "WARNING: DATA RACE", "Sanitizer: ", ": runtime error: "),
+    *("Exception in ", " in thread started by", " during processing of request", "exception was never retrieved"),
+    *("in client_connected_cb", "() call failed", "Process "),
+)
 """Every header has one of these. Most output has none, and then needs no regular expression."""
-_KEYWORD: Final = re.compile("|".join(_KEYWORDS))
 _COLOR: Final = re.compile(r"\x1b\[[\d;]{0,20}m")
 _ELLIPSIS: Final = "…".encode()
 
@@ -99,12 +102,13 @@ class Scanner(Generic[Stamp]):
 
     def _scan(self, data: bytes, stamp: Callable[[], Stamp]) -> Iterator[Found[Stamp]]:
         text = data.decode(errors="replace")
-        has_keyword = any(keyword in text for keyword in _KEYWORDS)
-        if not (has_keyword or self._candidate or self._patterns):
+        if "\x1b" in text:
+            text = _COLOR.sub("", text)
+        keywords = [keyword for keyword in _KEYWORDS if keyword in text]
+        if not (keywords or self._candidate or self._patterns):
             return
-        for line in _COLOR.sub("", text).split("\n"):
-            line = line.removesuffix("\r")
-            if has_keyword and _KEYWORD.search(line) and (header := _header_in(line[:MAX_LINE_BYTES])):
+        for line in text.removesuffix("\r").replace("\r\n", "\n").split("\n"):
+            if keywords and any(map(line.__contains__, keywords)) and (header := _header_in(line[:MAX_LINE_BYTES])):
                 yield from self._close_candidate()
                 self._candidate = _Candidate(*header, stamp())
             elif candidate := self._candidate:

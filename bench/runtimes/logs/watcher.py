@@ -51,9 +51,10 @@ class LoggingServer(Protocol):
 
 
 class Circumstances(NamedTuple):
-    """The state of the run when a report was logged."""
+    """The state of the run when a report was logged. In real time, it is read somewhat later."""
 
     time: int
+    read_at: int
     excuse: str
     may_exit: bool
 
@@ -99,7 +100,8 @@ class LogWatcher:
         self._is_simulated = is_simulated
         self._lab = lab
         self._servers: dict[str, _Watched] = {}
-        self._advice: dict[Origin, str] = {}
+        self._advice: dict[str, str] = {}
+        """The warning for each suggested setting."""
 
     def watch(
         self, server: LoggingServer, patterns: LogPatterns, directory: Path, may_exit: Callable[[], bool] = bool
@@ -163,13 +165,14 @@ class LogWatcher:
                 self._hold(watched, log.scanner.feed(data, stamp))
 
     def _circumstances(self, watched: _Watched, delay: int) -> Circumstances:
-        return Circumstances(self._now() + delay, self._excuse_for(watched.server.name), watched.may_exit())
+        now = self._now()
+        return Circumstances(now + delay, now, self._excuse_for(watched.server.name), watched.may_exit())
 
     def _conclude(self, watched: _Watched, now: int, *, is_forced: bool) -> None:
         """Parse the reports that have had time to be completed. Retry an incomplete one only once per period."""
         for log in watched.logs:
             pending = log.scanner.pending_stamp
-            if pending and (is_forced or now >= max(pending.time, log.concluded_at) + SETTLE_NS):
+            if pending and (is_forced or now >= max(pending.read_at, log.concluded_at) + SETTLE_NS):
                 log.concluded_at = now
                 self._hold(watched, log.scanner.conclude())
 
@@ -202,7 +205,7 @@ class LogWatcher:
 
     def _forget_fatal_report(self, watched: _Watched, crash: Crashed, now: int) -> None:
         """A crash already quotes the report that directly precedes it. An excuse of only the exit must not hide it."""
-        if not watched.held or watched.held[-1].stamp.time <= now - SETTLE_NS:
+        if not watched.held or watched.held[-1].stamp.read_at <= now - SETTLE_NS:
             return
         report, _, circumstances = watched.held[-1]
         if report.is_in_main_thread or crash.ignore_reason in ("", circumstances.excuse):
@@ -211,8 +214,8 @@ class LogWatcher:
             watched.counts[circumstances.excuse] -= 1
 
     def _release(self, watched: _Watched, until: int | None) -> list[Crashed]:
-        """Return events for the held reports that were logged by the time `until`."""
-        due = [found for found in watched.held if until is None or found.stamp.time <= until]
+        """Return events for the held reports that were read by the time `until`."""
+        due = [found for found in watched.held if until is None or found.stamp.read_at <= until]
         watched.held = [found for found in watched.held if found not in due]
         return [self._event(watched, found) for found in sorted(due, key=lambda found: found.stamp.time)]
 
@@ -221,7 +224,7 @@ class LogWatcher:
         name = watched.server.name
         if not circumstances.excuse:
             setting = watched.patterns.setting_to_ignore(report.ignore_pattern)
-            self._advice.setdefault(report.origin, f"to ignore the report of {name}, {setting}")
+            self._advice.setdefault(setting, f"to ignore the report of {name}, {setting}")
         lines = text.split("\n")
         error_line = next((line for line in lines if report.error in line), lines[0])
         return Crashed(
@@ -237,6 +240,6 @@ class LogWatcher:
 
 
 def _matches(pattern: re.Pattern[str], report: Report, text: str) -> bool:
-    """Match the summary or a shown frame. The `text` is not used for these, because other output may follow them."""
-    lines = (report.summary, *report.traceback) if report.stacks else (report.summary, text)
-    return any(map(pattern.search, lines))
+    """Match the summary, the first line or a frame. The rest of the `text` may include unrelated output."""
+    frames = (f"{frame.path}:{frame.line} in {frame.function}" for stack in report.stacks for frame in stack.frames)
+    return any(map(pattern.search, (report.summary, text.partition("\n")[0], *frames)))

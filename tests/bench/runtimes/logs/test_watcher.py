@@ -100,10 +100,11 @@ def test_ignored_reports_do_not_crowd_out_a_failure(server):
     assert [event.ignore_reason for event in server.settle()] == ["ignore_in_log"] * MAX_REPORTS + [""]
 
 
-def test_ignore_in_log_does_not_see_the_output_after_a_report(server):
-    server.watch(ignore_in_log=["harmless"])
+@pytest.mark.parametrize("pattern", ["^KeyError", "^Exception in thread", "/src/app.py:4", "harmless"])
+def test_ignore_in_log_sees_the_report_but_not_the_output_after_it(server, pattern):
+    server.watch(ignore_in_log=[pattern])
     server.write(f"{THREAD}harmless\n")
-    assert [event.ignore_reason for event in server.settle()] == [""]
+    assert [event.ignore_reason for event in server.settle()] == ["" if pattern == "harmless" else "ignore_in_log"]
 
 
 def test_ignore_in_log_excuses_single_lines_of_a_pattern(server):
