@@ -1,7 +1,7 @@
 """The identity of a failure, as data. The code that observes a failure records it."""
 
 import signal
-from typing import Final
+from typing import Final, Literal, TypeAlias, get_args
 
 import msgspec
 from msgspec.structs import replace
@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from splitbrain.checkers.models.stale_or_lost import STALE, UNDECIDED
 from splitbrain.nemesis.family import FAMILIES
 from splitbrain.nemesis.injection.expected_exits import DISK_STALL
+from splitbrain.systems.log_patterns import IGNORE_IN_LOG
 
 CRASH: Final = "crash"
 LIVENESS: Final = "liveness"
@@ -18,6 +19,11 @@ SHELL_SIGNAL_OFFSET: Final = 128
 """If a signal ends a program, the script that started it exits with this code plus the signal's number."""
 INTERRUPTIONS: Final = ("KeyboardInterrupt", "CancelledError")
 """The exceptions with which a correct server may end after its stop signal."""
+
+LogKind: TypeAlias = Literal[
+    "panic", "race detector", "sanitizer", "undefined behavior", "uncaught exception", "log pattern"
+]
+"""The `error` of a failure that a server has logged without exiting."""
 
 ROUTINE: Final = "routine"
 """Explains the exit of a server that need not run: it joins, leaves, has a restart policy, or was told to stop."""
@@ -57,6 +63,11 @@ class Origin(msgspec.Struct, frozen=True, omit_defaults=True, order=True):
         return any(self.error in (exit_name(-each), exit_name(SHELL_SIGNAL_OFFSET + each)) for each in signals)
 
     @property
+    def is_logged(self) -> bool:
+        """Whether it is a report in a log, after which the server kept running."""
+        return self.finder == CRASH and self.error in get_args(LogKind)
+
+    @property
     def is_ordinary_exit(self) -> bool:
         """Whether a process exited without a signal, and without a stack trace or a failed assertion in its log."""
         return not self.file and self.error in map(exit_name, (*range(SHELL_SIGNAL_OFFSET), 255))  # 255: `exit(-1)`
@@ -81,7 +92,7 @@ def may_excuse(excuse: str, origin: Origin | None) -> bool:
         exception = origin.reason.partition(":")[0]
         has_stack_trace = origin.file and not exception.endswith(INTERRUPTIONS)
         return not (has_stack_trace or origin.died_of(signal.SIGABRT, signal.SIGBUS))
-    return excuse in (ROUTINE, DISK_STALL, *FAMILIES)
+    return excuse in (ROUTINE, DISK_STALL, IGNORE_IN_LOG, *FAMILIES)
 
 
 def exit_name(code: int) -> str:
