@@ -5,13 +5,33 @@ the bundled Redis adapter starts cache1. The system's adapter, called `database`
 """
 
 from dataclasses import replace
+from typing import NamedTuple
+
+from splitbrain.support.units import length_of
 
 from .database import Adapter, Group, Site
 
 
+class Shutdown(NamedTuple):
+    """The signal of a graceful restart, and the nanoseconds after which the server is killed."""
+
+    signal: int
+    grace: int
+
+
 def group_of(database: Adapter, site: Site) -> Group:
     """Return the server's group, or a default group if none is declared."""
-    return database.groups.get(site.group) or Group(stop_signal=database._stop_signal)
+    return database.groups.get(site.group) or Group()
+
+
+def shutdown_of(database: Adapter, site: Site) -> Shutdown:
+    """Return the settings of the server's group. Those that it omits come from the adapter that starts the server."""
+    group = group_of(database, site)
+    adapter = adapter_of(database, site)[0]
+    signal, grace = adapter.stop_signal, adapter.grace
+    if not site.inherits_shutdown:
+        signal, grace = Adapter.stop_signal if database.groups else signal, Adapter.grace
+    return Shutdown(group.stop_signal or signal, length_of("grace", grace if group.grace is None else group.grace))
 
 
 def adapter_of(database: Adapter, site: Site) -> tuple[Adapter, Site]:
@@ -20,6 +40,11 @@ def adapter_of(database: Adapter, site: Site) -> tuple[Adapter, Site]:
     if not isinstance(group_adapter, Adapter):
         return database, site
     return group_adapter, replace(site, addresses={each.name: each.address for each in site.servers(site.group)})
+
+
+def adapters_in(database: Adapter) -> list[Adapter]:
+    """Return the system's adapter, and those of its groups."""
+    return [database, *(group.database for group in database.groups.values() if isinstance(group.database, Adapter))]
 
 
 def clients_adapter_of(database: Adapter, site: Site) -> tuple[Adapter, Site]:
@@ -40,8 +65,7 @@ def reports_roles(database: Adapter) -> bool:
     """Return whether the adapter, or any group's adapter, implements `role`, or the servers announce their roles."""
     if database._announces_roles:
         return True
-    group_adapters = (group.database for group in database.groups.values())
-    return any(defines(each, "role") for each in (database, *group_adapters) if isinstance(each, Adapter))
+    return any(defines(adapter, "role") for adapter in adapters_in(database))
 
 
 def is_application(database: Adapter, failover: object) -> bool:

@@ -117,9 +117,15 @@ class CompatFlags(Struct, frozen=True):
     """Whether an upgrade uses a server's stop signal and grace period, instead of SIGTERM and the fault's duration."""
     records_exits_at_once: bool = True
     """Whether a crash that needs no restart is recorded when it occurs, instead of when the server's processes end."""
+    scans_logs: bool = True
+    """Whether a report in a server's log, such as a recovered panic, is a crash."""
+    inherits_shutdown: bool = True
+    """Whether a group's stop signal and grace period default to those of its adapter."""
 
 
-_PLANNER_9: Final = CompatFlags(upgrades_gracefully=False, records_exits_at_once=False)
+_PLANNER_9: Final = CompatFlags(
+    scans_logs=False, inherits_shutdown=False, upgrades_gracefully=False, records_exits_at_once=False
+)
 _PLANNER_8: Final = replace(
     _PLANNER_9,
     seeds_openssl=False,

@@ -8,11 +8,11 @@ from dataclasses import replace
 from types import MappingProxyType
 
 from splitbrain.errors import UsageError
-from splitbrain.support.units import SECOND, Duration, seconds_of
+from splitbrain.support.units import SECOND, Duration, length_of, seconds_of
 
 from ..admin import is_function_of_site, operations_of
 from ..database import SERVER, Adapter, Check, Group, Site, supports_membership_changes
-from ..groups import defines, is_application
+from ..groups import adapters_in, defines, is_application
 from ..knobs import Knob
 from ..node import ClientNode, Node
 from ..system import Deployment, FaultModel, NamedWorkload, System, Tolerance, everyone, one_of_many, one_or_minority
@@ -23,6 +23,7 @@ DEFAULTS: Mapping[str, int] = MappingProxyType(
 """Test defaults. Faults must last until a database detects them, with enough operations in the meantime."""
 MIN_PROBE_TIMEOUT_SECONDS = 0.5
 """The minimum timeout, in seconds, for each step of checking whether one of several servers accepts writes."""
+MAX_SIGNAL = 64
 MINORITY = Tolerance(kill=one_or_minority, pause=one_or_minority, cut=True, power=everyone)
 """The fault model of a database with majority quorums, or with a single server."""
 MINORITY_WITHOUT_EXPIRY = replace(MINORITY, expiry=False)
@@ -160,8 +161,10 @@ def _require_valid_adapter(database: Adapter) -> None:
     _require_exception_classes(f"{class_name}.refused", database.refused)
     _require_exception_classes(f"{class_name}.unknown", database.unknown)
     operations_of(database)  # Raises for a malformed `admin`.
-    database._log_patterns()  # Raises for a malformed pattern.
     _require_groups(f"{class_name}.groups", database)
+    for adapter in adapters_in(database):
+        adapter._log_patterns()  # Raises for a malformed pattern.
+        _require_shutdown(adapter)
     _require_checks(f"{class_name}.checks", database.checks() if callable(database.checks) else None)
 
 
@@ -204,6 +207,14 @@ def _require_settings(subject: str, group: Group) -> None:
         raise UsageError(f'{subject} has database={group.database!r:.80}: use a name such as "redis", or an adapter')
     if group.database is not None and group.database.groups:
         raise UsageError(f"{subject} is a database with its own groups, which is not supported: declare them here")
+
+
+def _require_shutdown(adapter: Adapter) -> None:
+    prefix = f"{type(adapter).__name__}."
+    signal: object = adapter.stop_signal
+    if not isinstance(signal, int) or not 0 < signal <= MAX_SIGNAL:
+        raise UsageError(f"{prefix}stop_signal is {signal!r:.80}: use a signal's number, as in signal.SIGINT")
+    length_of(f"{prefix}grace", adapter.grace)
 
 
 def _require_checks(subject: str, checks: object) -> None:

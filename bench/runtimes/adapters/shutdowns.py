@@ -11,7 +11,7 @@ from typing import Final
 from splitbrain.nemesis.cluster.primitives import Time
 from splitbrain.nemesis.family import Family
 from splitbrain.reports.formatting.text import duration
-from splitbrain.support.units import MILLISECOND, length_of
+from splitbrain.support.units import MILLISECOND
 
 from ..crash import describe_exit_code
 from .server import Server
@@ -50,7 +50,7 @@ class GracefulShutdowns:
                 return
         if server.blocked:
             server.resume()
-        grace = length_of("grace", server.group.grace)
+        grace = server.shutdown.grace
         self._deadlines[name] = self._time.now + grace
         self._families[name] = family
         server.log_stop_offset = server.log_size
@@ -68,7 +68,7 @@ class GracefulShutdowns:
             return
         server, family = self._servers[name], self._families[name]
         if not is_interrupted and self._signal_survivors(server):
-            grace = duration(length_of("grace", server.group.grace))
+            grace = duration(server.shutdown.grace)
             self.warnings[name] = f"{family}: {name} still ran {grace} after its stop signal, and was killed"
         if server.has_failed_shutdown:
             self.warnings[name] = f"{family}: {name} shut down {describe_exit_code(server.exit_code)}; see its log"

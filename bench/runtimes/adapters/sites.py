@@ -32,6 +32,7 @@ def sites_of(config: RuntimeConfig, database: Adapter, backend: Backend, binarie
             group_ports=ports_of(database),
             has_large_values=has_large_values,
             has_strict_http=test.rules.has_strict_http,
+            inherits_shutdown=test.rules.inherits_shutdown,
             localhost_ports=localhost_ports(database, names),
         )
         for name in names

@@ -27,6 +27,7 @@ class MongoDB(Adapter):
 
     ports = (PORT,)
     failover = 10 * SECOND  # The longest time that the servers need to replace a primary.
+    grace = "45s"  # After SIGTERM, it keeps serving its clients for 15 s.
     unknown = (PyMongoError,)  # These driver errors leave an outcome unknown. During startup they cause a retry.
     programs = MappingProxyType({"mongod": Program(install="install MongoDB (conda-forge: mongodb)")})
 

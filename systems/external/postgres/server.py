@@ -40,7 +40,7 @@ class Postgres(Adapter):
     ports = (PORT,)
     programs = {name: program(name) for name in ("postgres", "initdb")}
     admin = {command: partial(query, statements=command) for command in ("checkpoint", "vacuum")}
-    _stop_signal = SIGINT  # After SIGTERM, it would wait for all clients to disconnect.
+    stop_signal = SIGINT  # After SIGTERM, it would wait for all clients to disconnect.
 
     def prepare(self, site: Site) -> None:
         if len(site.addresses) > 1:

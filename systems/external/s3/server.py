@@ -30,6 +30,7 @@ class SeaweedFS(Adapter):
         }
     )
     failover = 0  # No server takes over from another.
+    grace = "60s"  # A volume server gives its HTTP connections 30 s to close.
     # These driver errors leave an outcome unknown. During startup they cause a retry.
     unknown = (BotoCoreError, ClientError)
     programs = MappingProxyType(

@@ -1,0 +1,30 @@
+"""The bundled databases that need another signal or more time than the default."""
+
+import pytest
+
+from splitbrain import Adapter, Fault, Group, Trigger, external, run
+
+pytestmark = [pytest.mark.servers, pytest.mark.slow, pytest.mark.long]
+
+
+def deploy(system, server):
+    fault = Fault(family="deploy", on=server, at=Trigger(moment="complete", n=10), lasts="1ms")
+    record = run(system, seed=1, schedule=[fault], time="120s", operations=40, rate=10, clients=2).record
+    assert record.tested.episodes == {"deploy": 1}
+    assert not [warning for warning in record.warnings if warning.startswith("deploy")]
+    assert not record.crashes
+
+
+@pytest.mark.parametrize(("system", "server"), [("mongodb", "leader"), ("s3", "volume1")])
+def test_a_slow_shutdown_is_not_cut_short(installed, system, server):
+    installed(system)
+    deploy(system, server)
+
+
+def test_a_group_gets_the_signal_of_its_database(installed):
+    installed("postgres")
+
+    class Grouped(Adapter):
+        groups = {"db": Group(1, database="postgres")}  # noqa: RUF012
+
+    deploy(external("grouped", "", Grouped(), workloads=["register"], servers=1, failover=0), "db1")
