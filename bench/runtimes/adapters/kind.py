@@ -24,6 +24,7 @@ from splitbrain.nemesis.selection import NONE, SWARM, is_swarm, parse
 from splitbrain.support.interrupts import INTERRUPTS
 from splitbrain.systems.admin import operations_of
 from splitbrain.systems.database import programs_of, supports_membership_changes
+from splitbrain.systems.groups import adapters_in
 from splitbrain.systems.system import FaultModel, System
 
 from ...definition.network_names import FAULTS_BY_NETWORK, NETWORKS
@@ -66,6 +67,8 @@ def _adapt_to_real_time(system: System, test: Test) -> System:
     if system.database is not None and system.database.localhost_ports:
         raise UsageError(f"{system.name} has localhost_ports, which only the simulator supports: use --mode simulated")
     if test.world == "remote" and system.database is not None:
+        for file in (file for adapter in adapters_in(system.database) for file in adapter._log_patterns().files):
+            raise UsageError(f"fail_on_log: {file.name} cannot be read on a remote host: log to standard error instead")
         return replace(system, fault_model=_remote_fault_model(system.fault_model, test))
 
     system = system.processes or system  # A system may have an equivalent that consists of programs.

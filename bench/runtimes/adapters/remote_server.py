@@ -98,6 +98,12 @@ class RemoteServer(Server):
     def pause_processes(self) -> None:
         self.request("pause")
 
+    def settle(self) -> None:
+        """Also fetch the rest of its output, which may end with a report."""
+        response = self.request("pause")
+        while len(response.log) == host.MAX_LOG_CHUNK_BYTES:
+            response = self.request("poll")
+
     def resume_processes(self) -> None:
         self.request("resume")
 

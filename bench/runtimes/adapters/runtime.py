@@ -74,6 +74,7 @@ from .server import POLL_INTERVAL_SECONDS, Server
 from .shutdowns import GracefulShutdowns
 from .sites import sites_of
 from .startup import ClusterStartup
+from .watched_logs import watch_logs
 
 MAX_ROLE_POLL_SECONDS = 3.2
 """The longest interval between two polls of a simulated server's role."""
@@ -222,6 +223,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         )
         for server in self._servers.values():
             server.record_exits = self._crashes.record
+        self._log_watcher = watch_logs(backend, self._servers.values(), self._injector)
         self._restarts = Restarts(self._servers.values(), supervisor.start, clock)
         self._startup = ClusterStartup(
             database,
@@ -333,11 +335,12 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             self._events.append(Healed())
         self._inbox.wait(until)
         events = self._events.take()
+        reports = self._log_watcher.settled(events)
         if self._heals_on_violation and self._assertions.protocol.findings and not self._is_healed:
             events.append(FaultsOver())
         if not all(isinstance(event, Completed) for event in events):
             self._last_fault_time = self.now  # Any event but a completion counts, for `_role_poll_seconds`.
-        return events
+        return [*reports, *events]
 
     def activity(self) -> Activity:
         return self._backend.activity()
@@ -382,6 +385,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             *self._supervisor.members.notes,
             *self._restarts.warnings(),
             *self._shutdowns.warnings.values(),
+            *self._log_watcher.warnings(),
             *self._notes,
             *filter(None, optional),
         )
@@ -435,7 +439,8 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         for server in self._servers.values():
             server.settle()
             self._crashes.record(server)
-        return self._backend.mask.apply([event for event in self._events.take() if isinstance(event, Crashed)])
+        exits = [event for event in self._events.take() if isinstance(event, Crashed)]
+        return self._backend.mask.apply([*self._log_watcher.remaining(exits), *exits])
 
     @INTERRUPTS.deferred()
     def close(self) -> None:

@@ -183,6 +183,8 @@ class TracedServer(Server):
             self._simulation.advice[TRAILING_ZEROS_ADVICE].add(self.name)
         if time_slice.has_written:
             self._assertions.poll(duration)
+            if self.on_write is not None:
+                self.on_write(duration)
             if self.log_times is not None:
                 self.log_times.poll(self._simulation.now + duration)
         if self.on_exit is not None and (time_slice.code is not None or time_slice.bug_signal):

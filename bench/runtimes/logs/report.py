@@ -7,7 +7,7 @@ from enum import IntEnum
 from pathlib import PurePosixPath
 from typing import Final, NamedTuple
 
-from splitbrain.reports.model.origin import CRASH, Origin
+from splitbrain.reports.model.origin import CRASH, LogKind, Origin
 
 from ..crash import MAX_TAIL_CHARS, without_values
 
@@ -57,14 +57,14 @@ class Report:
     """One logged failure.
 
     Attributes:
-        kind: Such as `panic`. It is stored in origins, so do not reword it.
+        kind: The type of the report, such as `panic`.
         error: The message, such as `KeyError: 'x'`.
         stacks: One stack trace, or one for each access of a race. A match of the user's pattern has none.
         reason: The part of the error that is the same in every run. By default, its values are masked.
         is_in_main_thread: Whether the process usually exits next.
     """
 
-    kind: str
+    kind: LogKind
     error: str
     stacks: Sequence[Stack] = ()
     reason: str = ""

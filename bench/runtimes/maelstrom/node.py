@@ -35,6 +35,7 @@ class Node(ABC):
 
     Attributes:
         log: The file that receives its standard error.
+        log_start_offset: The size of that file when its previous process ended.
         up: Whether its process is running.
         blocked: Whether its process is paused.
         is_initialized: Whether it has replied to `init`.
@@ -52,6 +53,7 @@ class Node(ABC):
     def __init__(self, name: str, log: Path) -> None:
         self.name = name
         self.log = log
+        self.log_start_offset = 0
         self.up = False
         self.blocked = False
         self.is_initialized = False
@@ -88,6 +90,8 @@ class Node(ABC):
 
     def _reset_protocol(self, *, up: bool) -> None:
         """Reset the protocol state when a process starts or ends."""
+        if self.up and not up and self.log.exists():
+            self.log_start_offset = self.log.stat().st_size
         self.up = up
         self.blocked = self.is_initialized = self.ready = False
         self.early_messages.clear()

@@ -42,6 +42,7 @@ class RealTimeMaelstromRuntime(MaelstromRuntime):
         self._create_injector(
             FaultPrimitives(self._timers, self._supervisor, self._router.links, resources=self._supervisor)
         )
+        self._watch_logs(time.monotonic_ns, is_simulated=False)
 
     @INTERRUPTS.deferred()
     def close(self) -> None:

@@ -1,7 +1,7 @@
 """The base runtime for programs that speak Maelstrom's protocol. See ../actions.py for its interface."""
 
 from abc import ABC, abstractmethod
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from types import TracebackType
 from typing import Self
@@ -13,15 +13,17 @@ from splitbrain.nemesis.injection.packet_count import PacketCount
 from splitbrain.reports.model.record import Finding
 from splitbrain.reports.model.server_record import ServerRecord
 from splitbrain.support.units import SECOND
+from splitbrain.systems.log_patterns import patterns_in_options
 from splitbrain.systems.maelstrom import OPTIONS, nanoseconds
 from splitbrain.systems.random_streams import derive, stream
 
-from ..actions import Healed, RuntimeEvent, RuntimeEventQueue
+from ..actions import Crashed, Healed, RuntimeEvent, RuntimeEventQueue
 from ..activity import Activity
 from ..assertions.collector import Collector
 from ..base import BaseRuntime
 from ..crash import error_or_tail_of
 from ..kind import RuntimeConfig
+from ..logs.watcher import LogWatcher
 from ..processes.workspace import Workspace, clean
 from ..runtime import RuntimeLog, RuntimeRecord
 from .clients import ResponseTracker
@@ -117,6 +119,12 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
             beyond_tolerance=config.test.beyond_tolerance,
         )
 
+    def _watch_logs(self, now: Callable[[], int], *, is_simulated: bool) -> None:
+        test = self._config.test
+        self._log_watcher = LogWatcher(now, self._injector.exit_ignore_reason, is_simulated=is_simulated)
+        for node in self._nodes.values() if test.rules.scans_logs else ():
+            self._log_watcher.watch(node, patterns_in_options(test.options), self._workspace.path / node.name)
+
     def __enter__(self) -> Self:
         try:
             self._start()
@@ -161,7 +169,11 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
             self._reports.append(Healed())
         while not self._reports and self._step(until):
             pass
-        return self._reports.take()
+        events = self._reports.take()
+        return [*self._log_watcher.settled(events), *events]
+
+    def last_crashes(self) -> list[Crashed]:
+        return self._log_watcher.remaining()
 
     def activity(self) -> Activity:
         return self._router.activity()
@@ -173,7 +185,7 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
         return RuntimeRecord(
             effects=self.effects,
             facts=self._facts(),
-            warnings=(*self._responses.warnings.values(), *self._unresponsive_warnings),
+            warnings=(*self._responses.warnings.values(), *self._unresponsive_warnings, *self._log_watcher.warnings()),
             servers=ServerRecord(names=tuple(sorted(set(responders.values()))), asked=responders, roles=(), logs=()),
             trace=RuntimeLog(events=lambda: messages, keys=self._keys),
         )

@@ -38,6 +38,8 @@ class TracedNode(Node):
         # A change to a directory is durable only after a sync of that directory, which is all that POSIX guarantees.
         self.disk = TracedDisk(simulation, self.machine.number, name, SyncScope.DIRECTORY)
         self.assertions = assertions
+        self.on_write: Callable[[int], None] = lambda _: None
+        """Is called after it has changed a file, with the nanoseconds until that write ends."""
         self._timers = simulation.timers
         self._on_output = on_output
         self._pending_slices: deque[Slice] = deque()
@@ -54,6 +56,8 @@ class TracedNode(Node):
 
     def _after_time_slice(self, time_slice: Slice, duration: int) -> None:
         self.assertions.poll(duration)
+        if time_slice.has_written:
+            self.on_write(duration)
         if time_slice.output or time_slice.closed or time_slice.code or time_slice.bug_signal:
             self._pending_slices.append(time_slice)
             self._timers.call(duration, self._end_slice, self.machine.starts)

@@ -4,6 +4,7 @@
 """
 
 from datetime import UTC, datetime
+from functools import partial
 
 from msgspec.structs import replace
 
@@ -50,6 +51,9 @@ class SimulatedMaelstromRuntime(MaelstromRuntime):
             )
         )
         traced.router = self._router
+        self._watch_logs(lambda: simulation.now, is_simulated=True)
+        for name, node in traced.states.items():
+            node.on_write = partial(self._log_watcher.read, name)
         # Let disk events and crash points in the programs trigger faults.
         simulation.fire = self._injector.fire_at_disk
         simulation.at_point = self._injector.at_point

@@ -14,11 +14,13 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import accumulate
+from pathlib import PurePath
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from splitbrain.nemesis.family import KILLS
 from splitbrain.support.units import MILLISECOND
 
+from ....model.origin import Origin
 from ....model.record import Crash, Finding
 from ....traffic.execution import Line, Step
 from ....traffic.observations import FileCall
@@ -137,6 +139,8 @@ class Attribution:
                 return self._after_suspension(server, fault.start)
             case FaultEnd(fault, servers) if fault.family in KILLS:
                 return self._startup(servers, fault.start, ref.time)
+            case Crash(origin=Origin(is_logged=True) as origin) as crash:
+                return self._up_to_frame(crash.node, ref.time, origin)
             case Crash() as crash:
                 return self._last_lines(crash.node or crash.server, ref.time)
             case Finding(is_check=False, stack=()) as finding:  # A blocked call has not run the last lines.
@@ -254,6 +258,14 @@ class Attribution:
     def _last_lines(self, server: str, time: int) -> Executed | None:
         executed = self._leading_to(server, "lines", time, MARGIN_NS)
         return executed and replace(executed, scope=f"the last thread that ran on {server}")
+
+    def _up_to_frame(self, server: str, time: int, origin: Origin) -> Executed | None:
+        """A server keeps running after a logged report, so its last lines count only up to the report's frame."""
+        executed = self._last_lines(server, time)
+        lines = [(PurePath(file.path).name, number) for file, number in executed.lines] if executed else []
+        if executed is None or (origin.file, origin.line) not in lines:
+            return None
+        return replace(executed, lines=executed.lines[: len(lines) - lines[::-1].index((origin.file, origin.line))])
 
     def _startup(self, servers: Sequence[str], killed: int, restarted: int) -> Executed | None:
         starts = [activity for activity in self.activities if activity.is_start and activity.server in servers]

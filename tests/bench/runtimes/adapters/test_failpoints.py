@@ -45,13 +45,14 @@ SCHEDULE = '[{"family": "admin", "type": "save_fails", "at": "1s", "lasts": "1s"
 @pytest.mark.sample
 @pytest.mark.servers
 @pytest.mark.skipif(
-    not (shutil.which("gofail") and (DEBIAN_PACKAGES / "src/go.etcd.io/gofail").exists()), reason="needs Debian's gofail"
+    not (shutil.which("gofail") and (DEBIAN_PACKAGES / "src/go.etcd.io/gofail").exists()),
+    reason="needs Debian's gofail",
 )
 @pytest.mark.parametrize(("checks_error", "exit_code"), [("true", 0), ("false", INVALID)])
 def test_a_failpoint_finds_an_ignored_error(tmp_path, checks_error, exit_code):
     section = PAGE.read_text().partition("## Use failpoints")[2]
     save, declaration, *_ = re.findall(r"```\w+\n(.*?)```", section, re.DOTALL)
-    project = tmp_path / "kvd"
+    project = tmp_path / "main"  # gofail names the package after its folder.
     project.mkdir()
     (project / "main.go").write_text(SERVER.replace("CHECKS_ERROR", checks_error) + save)
     (project / "kv.py").write_text(declaration)

@@ -1,0 +1,43 @@
+"""Connects an adapter's servers to a `LogWatcher`, with the patterns that apply to each."""
+
+from collections.abc import Iterable
+from dataclasses import replace
+from functools import partial
+
+from splitbrain.nemesis.injection.injector import FaultInjector
+from splitbrain.systems.log_patterns import LogPatterns, patterns_in_options
+
+from ...definition.catalogue import bundled
+from ..kind import RuntimeConfig
+from ..logs.watcher import LogWatcher
+from .backend import Backend
+from .server import Server
+
+
+def watch_logs(backend: Backend, servers: Iterable[Server], injector: FaultInjector) -> LogWatcher:
+    """Return the watcher of a run. In a replay of a release before 0.12, it watches nothing."""
+    config, clock = backend.config, backend.clock
+    watcher = LogWatcher(
+        lambda: clock.origin + clock.now,  # `now` alone is reset to 0 after the startup.
+        injector.exit_ignore_reason,
+        is_simulated=backend.simulator is not None,
+        lab=config.system.lab,
+    )
+    for server in servers if config.test.rules.scans_logs else ():
+        directory = backend.workspace.path / server.name
+        watcher.watch(server, _patterns_of(server, config), directory, partial(_may_exit, server))
+        server.on_write = partial(watcher.read, server.name)
+    return watcher
+
+
+def _patterns_of(server: Server, config: RuntimeConfig) -> LogPatterns:
+    patterns = server.database._log_patterns(server.site) + patterns_in_options(config.test.options)
+    if server.adapter is not server.database:
+        patterns += server.adapter._log_patterns(server.site)
+    if bundled(config.test.system):  # The user cannot edit its adapter.
+        return replace(patterns, advice="")
+    return replace(patterns, advice="add ignore_in_log=[r'PATTERN'] to lab()") if config.system.lab else patterns
+
+
+def _may_exit(server: Server) -> bool:
+    return not server.must_run

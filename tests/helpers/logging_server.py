@@ -1,0 +1,62 @@
+"""A store that logs each request as a quoted report. Usage: logging_server.py ADDRESS BUG
+
+The tenth write triggers the bug. With `last`, that is any read of the key `last`.
+"""
+
+import os
+import socketserver
+import sys
+import threading
+
+address, bug = sys.argv[1:]
+lock = threading.Lock()
+writes = 0
+
+
+def charge():
+    return {}["quota"]
+
+
+def in_thread(function):
+    thread = threading.Thread(target=function)
+    thread.start()
+    thread.join()
+
+
+def fail():
+    if bug == "handler":
+        charge()
+    elif bug in ("thread", "main"):
+        in_thread(charge)
+        if bug == "main":
+            os._exit(1)
+    elif bug == "file":
+        with open("db.log", "a") as log:
+            log.write(f"lost entry {writes}\n")
+
+
+def respond(verb, key, value=""):
+    global writes
+    if verb == "GET":
+        if bug == key == "last":
+            in_thread(charge)
+        return os.readlink(key) if os.path.islink(key) else "NONE"
+    writes += 1
+    if writes == 10:
+        fail()
+    os.symlink(value, f"{key}.{value}")
+    os.rename(f"{key}.{value}", key)
+    return "OK"
+
+
+class Handler(socketserver.StreamRequestHandler):
+    def handle(self):
+        for line in self.rfile:  # It does not catch ConnectionResetError.
+            sys.stderr.write(f"request={line!r} note='Exception in thread a: WARNING: DATA RACE'\n")
+            with lock:
+                response = respond(*line.decode().split())
+            self.wfile.write(f"{response}\n".encode())
+
+
+socketserver.ThreadingTCPServer.allow_reuse_address = socketserver.ThreadingTCPServer.daemon_threads = True
+socketserver.ThreadingTCPServer((address, 7000), Handler).serve_forever()

@@ -1,0 +1,26 @@
+"""A store whose server logs a failure at its tenth write, and keeps running. See logging_server.py."""
+
+import shlex
+import sys
+
+from splitbrain import Lines, store
+
+BUGS = ("none", "handler", "thread", "main", "file", "last")
+
+
+def declare(**settings):
+    return store(
+        f"{shlex.quote(sys.executable)} -S -B logging_server.py {{address}} {{bug}}",
+        name="logging",
+        port=7000,
+        servers=1,
+        client=Lines(write="SET {key} {value}", read="GET {key}", missing="NONE"),
+        options={"bug": BUGS},
+        failover=0,
+        **settings,
+    )
+
+
+system = declare()
+with_file = declare(fail_on_log=[("db.log", "^lost entry")])
+ignoring = declare(ignore_in_log=["KeyError"])
