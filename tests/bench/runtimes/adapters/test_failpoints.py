@@ -57,7 +57,7 @@ def test_a_failpoint_finds_an_ignored_error(tmp_path, checks_error, exit_code):
     (project / "main.go").write_text(SERVER.replace("CHECKS_ERROR", checks_error) + save)
     (project / "kv.py").write_text(declaration)
     (project / "faults.json").write_text(SCHEDULE)
-    environment = {**os.environ, "GO111MODULE": "off", "GOPATH": str(DEBIAN_PACKAGES), "CGO_ENABLED": "0"}
+    environment = {**os.environ, "GO111MODULE": "off", "GOPATH": str(DEBIAN_PACKAGES)}
     subprocess.run("gofail enable && go build -o kvd", shell=True, cwd=project, env=environment, check=True)
     arguments = "-m splitbrain run kv.py --faults faults.json --time 3s --rate 30 --keys 1 --seed 1 --no-shrink"
     result = subprocess.run([sys.executable, *arguments.split()], cwd=project, capture_output=True, text=True)

@@ -41,7 +41,7 @@ def test_an_uncaught_exception_is_a_crash_at_its_frame(mode, bug):
     [crash] = result.record.crashes
     assert (result.grade, crash.origin.file, crash.origin.function) == ("crashed", "logging_server.py", "charge")
     if mode == "simulated":
-        [tenth] = [op for op in result.history.operations if op.input == 10]
+        tenth = next(op for op in result.history.operations if op.input == 10)
         assert tenth.invoked < crash.time < tenth.completed
 
 
