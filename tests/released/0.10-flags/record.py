@@ -54,6 +54,7 @@ RUNS = {
     "crash": test("servers:plain", 4, options={"behavior": "crashes"}, stop_on_violation=True, operations=12),
     "upgrade": test("stopping:system", 9, upgrade="/bin/sh:/bin/sh", **ONE_SECOND),
     "deploy": test("stopping:system", 9, faults="faults/deploy.json", time="3s", rate=3, operations=9),
+    "surviving": test("surviving:system", 9, faults="faults/deploy.json", time="3s", rate=3, operations=9),
     "udp": test("servers:plain", 6, options={"behavior": "udp"}),
     "queue": test("servers:plain", 8, workload="queue"),
     "set": test("servers:plain", 4, workload="g_set", servers=2, clients=3),
