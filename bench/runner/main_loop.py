@@ -9,6 +9,7 @@ from splitbrain.errors import BenchError, ContractError, OverloadError
 from splitbrain.histories.event import Event
 from splitbrain.histories.journal import Journal, MemoryJournal
 from splitbrain.reports.model.record import Finding
+from splitbrain.systems.log_patterns import IGNORE_IN_LOG
 
 from ..checking.live_check import LiveChecker
 from ..runtimes.crash import crash_of, message_with_line
@@ -137,7 +138,8 @@ def drive(
         was_hit = any(unit.fault.in_first_start for unit in runner.summary.units)
         if runtime.now == runner.summary.started_at and not was_hit:
             raise
-        if runner.phase == PhaseName.WARM_UP and not (runner.summary.crashes or was_hit):
+        has_failed = any(crash.excuse != IGNORE_IN_LOG for crash in runner.summary.crashes)
+        if runner.phase == PhaseName.WARM_UP and not (has_failed or was_hit):
             raise ContractError(f"before any fault, {message_with_line(error)}") from None
         runner.handle(crash_of(error), runtime.now)
     return Ending()

@@ -378,7 +378,7 @@ class Runner:
         self._begin_next_phase()
 
         if ended.name == PhaseName.WARM_UP and self._warm_up is not None and not self._warm_up_violation:
-            was_disturbed = self._incidents.crashes or self._incidents.lost_hosts or self._faults.units
+            was_disturbed = self._incidents.has_outage or self._faults.units
             # A failed warm-up is a setup error only if no crash or fault can explain it.
             if self._warm_up.problem and not was_disturbed:
                 raise warm_up_error(self._warm_up, self.summary.exchanges)

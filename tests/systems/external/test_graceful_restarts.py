@@ -2,7 +2,7 @@
 
 import pytest
 
-from splitbrain import Adapter, Fault, Group, Trigger, external, run
+from splitbrain import Fault, Trigger, run
 
 pytestmark = [pytest.mark.servers, pytest.mark.slow, pytest.mark.long]
 
@@ -23,8 +23,4 @@ def test_a_slow_shutdown_is_not_cut_short(installed, system, server):
 
 def test_a_group_gets_the_signal_of_its_database(installed):
     installed("postgres")
-
-    class Grouped(Adapter):
-        groups = {"db": Group(1, database="postgres")}  # noqa: RUF012
-
-    deploy(external("grouped", "", Grouped(), workloads=["register"], servers=1, failover=0), "db1")
+    deploy("grouped_postgres:system", "db1")

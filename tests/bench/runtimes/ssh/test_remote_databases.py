@@ -9,7 +9,7 @@ import pytest
 import sshd
 from compose_project import until
 
-from splitbrain import Fault, Test, Trigger, UsageError, run
+from splitbrain import Fault, Request, Test, Trigger, UsageError, run
 from splitbrain.bench.definition.hosts import Remote, parse_host
 from splitbrain.bench.run import Progress
 from splitbrain.bench.runtimes.adapters.programs import find
@@ -79,6 +79,16 @@ def test_etcd_is_defragmented_and_shut_down(ssh_hosts: sshd.Hosts, tmp_path: Pat
 def test_a_declared_store_runs_on_hosts(ssh_hosts: sshd.Hosts) -> None:
     result = run("declared_stores:etcd", seed=1, remote=ALIASES, faults="none", operations=30)
     assert result, result.record.sentence
+
+
+@pytest.mark.long
+def test_a_report_in_a_remote_servers_last_output_counts(ssh_hosts: sshd.Hosts) -> None:
+    remote = Remote(hosts=("db1",), python=sys.executable)
+    requests = [Request("write", "x", 1, 0, None), Request("read", "last", None, 0, None)]
+    test = Test(
+        "logging_stores:system", remote=remote, options={"bug": "last"}, faults="none", requests=requests, time="1s"
+    )
+    assert [crash.origin.function for crash in run(test).record.crashes] == ["charge"]
 
 
 @pytest.mark.long
