@@ -29,6 +29,11 @@ class IncidentLog:
         """A message for each lost server."""
         self._journal = journal
 
+    @property
+    def has_outage(self) -> bool:
+        """Whether a node has crashed or a host was lost. A logged report leaves its server running."""
+        return bool(self.lost_hosts) or any(not (crash.origin and crash.origin.is_logged) for crash in self.crashes)
+
     def fault_started(self, unit: Unit, since: int | None, now: int) -> None:
         """`since` is the start time, if the runtime reported one."""
         effect = new_effect(unit, now)
@@ -56,13 +61,14 @@ class IncidentLog:
         self._journal.write(NemesisEvent(what="lost", time=now, targets=(server,), detail=detail))
 
     def crashed(self, event: Crashed, now: int, run_started_at: int) -> None:
+        time = min(now, max(now - event.age, run_started_at))  # A report from the startup gets the time 0.
         message = event.sentence
         if event.details:
-            message = with_time(message, now - run_started_at, event.details)
+            message = with_time(message, time - run_started_at, event.details)
         crash = Crash(
             node=event.node,
             sentence=encodable(message),
-            time=now,
+            time=time,
             excuse=event.ignore_reason,
             traceback=event.traceback,
             origin=event.origin,
@@ -73,5 +79,5 @@ class IncidentLog:
         self.crashes.append(crash)
         targets = (event.node,) if event.node else ()
         self._journal.write(
-            NemesisEvent(what="crash", time=now, targets=targets, detail=released_wording(crash.sentence))
+            NemesisEvent(what="crash", time=time, targets=targets, detail=released_wording(crash.sentence))
         )

@@ -9,6 +9,7 @@ from splitbrain.errors import BenchError, ContractError, OverloadError
 from splitbrain.histories.event import Event
 from splitbrain.histories.journal import Journal, MemoryJournal
 from splitbrain.reports.model.record import Finding
+from splitbrain.systems.log_patterns import IGNORE_IN_LOG
 
 from ..checking.live_check import LiveChecker
 from ..runtimes.crash import crash_of, message_with_line, origin_of
@@ -138,7 +139,8 @@ def drive(
         may_be_setup = not (was_hit or origin_of(error).is_bug_signal)
         if may_be_setup and runtime.now == runner.summary.started_at:
             raise
-        if may_be_setup and runner.phase == PhaseName.WARM_UP and not runner.summary.crashes:
+        has_failed = any(crash.excuse != IGNORE_IN_LOG for crash in runner.summary.crashes)
+        if may_be_setup and runner.phase == PhaseName.WARM_UP and not has_failed:
             raise ContractError(f"before any fault, {message_with_line(error)}") from None
         runner.handle(crash_of(error), runtime.now)
     return Ending()
