@@ -8,6 +8,7 @@ from splitbrain.reports.model import reason_codes
 from splitbrain.reports.model.failure import Failure, FailureSource, failure_from
 from splitbrain.reports.model.origin import may_excuse
 from splitbrain.reports.model.record import Crash, Finding, Liveness
+from splitbrain.systems.log_patterns import IGNORE_IN_LOG
 
 from ..definition.catalogue import TESTS
 from .decision import Explanation, Observed
@@ -58,6 +59,8 @@ def _recorded_explanations(source: FailureSource, run: RunMetrics) -> Iterator[E
 
 def _of_exit(crash: Crash, run: RunMetrics) -> Explanation:
     """Explain an exit by its `excuse`. Equal exits of one server get the same remark, which is printed once."""
+    if crash.excuse == IGNORE_IN_LOG:  # The watcher records each distinct report once.
+        return Explanation(remark=f"{crash.sentence}, which matches {IGNORE_IN_LOG}", is_declared=True)
     first, *later = (
         each for each in run.finished.summary.crashes if (each.node, each.excuse) == (crash.node, crash.excuse)
     )

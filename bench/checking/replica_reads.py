@@ -35,7 +35,7 @@ def unread_servers(run: RunMetrics) -> str:
     summary = run.finished.summary
     unread = set(servers)
     unread -= {node for unit in summary.units if unit.fault.family in PERMANENT for node in unit.nodes}
-    unread -= {crash.node for crash in summary.crashes if crash.excuse}  # It may have stayed down.
+    unread -= {crash.node for crash in summary.crashes if crash.excuse and crash.is_exit}  # It may have stayed down.
     for read in run.final_operations:
         if read.outcome == "ok":
             thread = read.process % run.test.clients

@@ -32,7 +32,7 @@ class IncidentLog:
     @property
     def has_outage(self) -> bool:
         """Whether a node has crashed or a host was lost. A logged report leaves its server running."""
-        return bool(self.lost_hosts) or any(not (crash.origin and crash.origin.is_logged) for crash in self.crashes)
+        return bool(self.lost_hosts) or any(crash.is_exit for crash in self.crashes)
 
     def fault_started(self, unit: Unit, since: int | None, now: int) -> None:
         """`since` is the start time, if the runtime reported one."""

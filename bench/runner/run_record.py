@@ -141,10 +141,9 @@ def warnings_of(
     if _runs_on_other_hosts(test, system):
         warnings += (f"{message}; check its host, and run again" for message in run.summary.lost)
     warnings += run.summary.warnings
-    if run.summary.crashes:
-        crash = run.summary.crashes[0]
-        if warning := stall_before_crash(crash.node, crash.time, run.effects):
-            warnings.append(warning)
+    first_exit = next((crash for crash in run.summary.crashes if crash.is_exit), None)
+    if first_exit and (warning := stall_before_crash(first_exit.node, first_exit.time, run.effects)):
+        warnings.append(warning)
     warnings += run.runtime.warnings
     if live_checker:
         warnings += live_checker.warnings

@@ -24,6 +24,8 @@ LogKind: TypeAlias = Literal[
     "panic", "race detector", "sanitizer", "undefined behavior", "uncaught exception", "log pattern"
 ]
 """The `error` of a failure that a server has logged without exiting."""
+BUG_REPORTS: Final = ("race detector", "sanitizer", "undefined behavior")
+"""The logged reports that, like the `BUG_SIGNALS`, no server causes deliberately."""
 
 ROUTINE: Final = "routine"
 """Explains the exit of a server that need not run: it joins, leaves, has a restart policy, or was told to stop."""
@@ -90,6 +92,8 @@ def may_excuse(excuse: str, origin: Origin | None) -> bool:
     origin = origin or Origin(CRASH)
     if origin.is_bug_signal:
         return excuse == "corruption"
+    if origin.error in BUG_REPORTS:
+        return excuse in ("corruption", IGNORE_IN_LOG)
     if excuse == SHUTDOWN:
         exception = origin.reason.partition(":")[0]
         has_stack_trace = origin.file and not exception.endswith(INTERRUPTIONS)

@@ -105,6 +105,11 @@ class Crash(msgspec.Struct, frozen=True, kw_only=True):
     """The sentence without its time, and with only the fatal line of the `log`."""
     log: tuple[str, ...] = ()
 
+    @property
+    def is_exit(self) -> bool:
+        """Whether the node stopped. After a logged report, it keeps running."""
+        return not (self.origin and self.origin.is_logged)
+
 
 class Liveness(msgspec.Struct, frozen=True, kw_only=True):
     """Whether the operations that were invoked after fault injection ended got timely responses.

@@ -67,8 +67,8 @@ def _adapt_to_real_time(system: System, test: Test) -> System:
     if system.database is not None and system.database.localhost_ports:
         raise UsageError(f"{system.name} has localhost_ports, which only the simulator supports: use --mode simulated")
     if test.world == "remote" and system.database is not None:
-        for file in (file for adapter in adapters_in(system.database) for file in adapter._log_patterns().files):
-            raise UsageError(f"fail_on_log: {file.name} cannot be read on a remote host: log to standard error instead")
+        if files := [file.name for each in adapters_in(system.database) for file in each._log_patterns().files]:
+            raise UsageError(f"fail_on_log: {files[0]} cannot be read on a remote host: log to standard error instead")
         return replace(system, fault_model=_remote_fault_model(system.fault_model, test))
 
     system = system.processes or system  # A system may have an equivalent that consists of programs.

@@ -192,8 +192,7 @@ def _before_crash(observed: ExternalTimeline, crash: Crash) -> Selected:
     errors = [] if is_tail_quoted else [line for line in output if line.text.strip() in crash.log]
     for line in errors[-1:] or output[-3:]:
         yield refs.log(line), KeyEventReason("last output", CONTEXT)
-    is_logged = crash.origin is not None and crash.origin.is_logged
-    if not is_logged or crash.time > observed.run.record.started_at:  # A report from the startup precedes all requests.
+    if crash.is_exit or crash.time > observed.run.record.started_at:  # A report from the startup precedes all requests.
         yield from _last_requests(observed, server, crash.time, since=(faults[-1].stop or 0) if faults else 0)
 
 

@@ -94,6 +94,12 @@ def outcome(**arguments):
         ("idle", "SIGSEGV", ["crashed 0"] * 3),
         ("files.full", "SIGSEGV", ["crashed 0"] * 3),
         ("corruption", "SIGSEGV", ["valid 1"] * 3),
+        ("ignore_in_log", "panic", ["valid 1"] * 3),
+        ("ignore_in_log", "sanitizer", ["valid 1"] * 3),
+        ("idle", "panic", ["skipped-time 0", "valid 1", "crashed 0"]),
+        ("idle", "race detector", ["crashed 0"] * 3),
+        ("files.full", "sanitizer", ["crashed 0"] * 3),
+        ("corruption", "sanitizer", ["valid 1"] * 3),
     ],
 )
 def test_an_exit_under_each_declaration(excuse, error, outcomes):
