@@ -1,5 +1,6 @@
 """The outcome and exit code of a replay. The runs are made up."""
 
+from dataclasses import replace as changed
 from pathlib import Path
 
 import pytest
@@ -51,6 +52,21 @@ def replay(recorded, replayed, status="passed", *, is_edited=False):
 def test_outcomes(recorded, replayed, status, is_edited, outcome, exit_code):
     made = replay(result_of(TEST, **failing(recorded)), result_of(TEST, **replayed), status, is_edited=is_edited)
     assert (made.outcome, made.exit_code) == (outcome, exit_code)
+
+
+@pytest.mark.parametrize(
+    ("system", "changes", "is_edited"),
+    [
+        ("ping_pong", {}, False),
+        ("ping_pong", {"commits": {"splitbrain": "later"}}, True),
+        ("ping_pong", {"commits": {"splitbrain": "later"}, "splitbrain": "9.0"}, False),
+        ("store.py", {"commits": {"splitbrain": "later"}}, False),
+    ],
+)
+def test_a_bundled_system_is_edited_by_a_commit_of_the_same_release(system, changes, is_edited):
+    Path("store.py").write_text("from splitbrain.systems.raft.system import system")
+    made = replay(result_of(TEST), result_of(Test(system)))
+    assert changed(made, now=replace(made.before, **changes)).is_edited == is_edited
 
 
 def test_a_pass_in_real_time_confirms_no_fix():

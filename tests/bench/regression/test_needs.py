@@ -110,3 +110,4 @@ def test_the_whole_workload_runs_if_no_run_of_a_shrunk_test_could_be_checked():
     (whole,) = further_chances([undecided(test)], undecided)
     assert (whole.test.requests, whole.test.schedule) == ((), test.schedule)
     assert not list(further_chances([undecided(test), made_up(test, READ)], undecided))
+    assert not list(further_chances([undecided(WHOLE)], undecided))

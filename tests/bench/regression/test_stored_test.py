@@ -81,6 +81,12 @@ def test_the_first_variation_that_fails_is_the_result(is_shrunk, failure, guards
     assert (assessment.status, assessment.result.grade, assessment.result.test.seed) == ("failed", grade, FIRST_SEED)
 
 
+def test_a_failure_without_a_related_test_has_only_its_own_variations(assess):
+    assessment = assess(lambda test: "", changed(GUARDED, related_test=None))
+    assert assessment.status == "passed"
+    assert all(each.test.requests for each in assessment.variations)
+
+
 def test_an_unmet_need_is_inconclusive(assess):
     assert assess(lambda test: "", changed(GUARDED, needs=["admin.compact"])).status == "inconclusive"
 

@@ -60,6 +60,7 @@ def test_control_runs(without, other_seed, alone, permits, may_be_limit, outcome
         ([WRITTEN, ("write", "info", 2, "y")], False),
         ([WRITTEN, ("write", "fail", 2, "y"), ("write", "info", 3, "z")], False),
         ([WRITTEN], False),
+        ([WRITTEN, ("write", "fail", 2, "y"), ("read", "ok", 3)], True),
         ([WRITTEN, ("read", "fail", 2)], False),  # It withholds an accepted write.
         ([WRITTEN, ("write", "fail", 2)], True),
         ([WRITTEN, ("read", "fail", 2, "y")], True),
@@ -69,6 +70,11 @@ def test_control_runs(without, other_seed, alone, permits, may_be_limit, outcome
 )
 def test_a_clean_refusal(operations, is_refusal):
     assert only_refuses_requests(result_of(TEST, *operations, **failing("liveness"))) == is_refusal
+
+
+def test_an_error_response_with_an_unknown_outcome_is_a_refusal():
+    result = result_of(TEST, WRITTEN, ("write", "info", 2, "y"), **failing("liveness"))
+    assert only_refuses_requests(changed(result, rejected=frozenset({1})))
 
 
 def test_no_refusal_explains_a_crash_or_a_failure_under_faults():
