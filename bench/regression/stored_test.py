@@ -180,8 +180,8 @@ def _with_doubt(variation: RunResult, guarded: StoredFailure | None) -> RunResul
     if failure is None or (guarded and guarded.matches(failure)) or not may_lack_requests(variation):
         return variation
     question = (
-        f"a variation of this test failed: {variation.record.sentence}; if the requests that shrinking removed "
-        "explain this, remove `kept_for` from its regression test to run no variations"
+        f"a variation of this test failed: {variation.record.sentence}; the requests that shrinking removed "
+        f"may explain this, so {SEARCH_AGAIN}; only if that passes, remove `kept_for` from a regression test"
     )
     observed = Observed(
         variation.record.sentence, failure.name, explanations=(Explanation(PARTIAL_WORKLOAD, question),)

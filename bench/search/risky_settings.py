@@ -119,6 +119,14 @@ def faults_before_failure(result: RunResult) -> list[Effect]:
     return [effect for effect in result.record.effects if effect.started is not None and effect.started <= time]
 
 
+def with_skip_counted(result: RunResult) -> RunResult:
+    """Return the run as failed if it has left a failure after time skips unconfirmed, for lack of control runs."""
+    record = result.record
+    if record.reason_code != reason_codes.SKIPPED_TIME:
+        return result
+    return changed(result, record=replace(record, grade="invalid", sentence=record.unconfirmed_failure))
+
+
 def aim_of(test: Test) -> Aim:
     """Return the test's crash-point parameters, which must exist."""
     assert test.plan is not None
@@ -135,9 +143,7 @@ def with_aim(test: Test, **changes: object) -> Test:
 def _all_failures(control: RunResult) -> list[Failure]:
     """Return a control run's failures, including those that it did not count because they followed a time skip."""
     crashes = [replace(crash, excuse="") for crash in control.record.crashes if crash.excuse == "idle"]
-    if control.record.reason_code == reason_codes.SKIPPED_TIME:
-        control = changed(control, record=replace(control.record, grade="invalid"))
-    return [*failures_of(control), *inner_failures(crashes, ())]
+    return [*failures_of(with_skip_counted(control)), *inner_failures(crashes, ())]
 
 
 # Skipped time

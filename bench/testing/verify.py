@@ -146,6 +146,9 @@ def _report_pass(assessment: Assessment) -> None:
     for text in assessment.ignored:
         _note(text)
     record = assessment.result.record
+    if assessment.variations:  # For example, a "fixed" shutdown may now hang until the server is killed.
+        for warning in record.warnings:
+            _note(warning)
     for caveat in record.caveats:
         sys.stdout.write(f"{CAVEAT}{caveat.code}: {printable(caveat.text)}\n")
     if record.grade == "unknown":

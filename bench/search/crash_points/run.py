@@ -17,7 +17,7 @@ from ...definition.choices import with_choices
 from ...definition.test import Test
 from ...run import RunResult
 from ..refusals import refuses_to_start, refuses_warm_up
-from ..risky_settings import LARGE_VALUES, RISKS, SKIPPED_TIME, Risk, aim_of, assess_risk
+from ..risky_settings import LARGE_VALUES, RISKS, SKIPPED_TIME, Risk, aim_of, assess_risk, with_skip_counted
 from ..search_run import SearchRun, Witness
 from .localization import family_of_last_move, localize_crash_point
 
@@ -30,6 +30,9 @@ class CrashPointRun(SearchRun):
         # The run itself has decided on an exit at a time skip ("idle"). The server would exit at every later skip.
         if not result.found_by and any(crash.excuse == "idle" for crash in result.record.crashes):
             self._avoid(SKIPPED_TIME.name)
+        # A stored test may have only time skips left. The run itself then cannot ignore the declared expiry.
+        elif SKIPPED_TIME.code in result.test.chosen and SKIPPED_TIME.permits(result):
+            result = with_skip_counted(result)
         for risk in RISKS:
             if result.found_by and risk.code in result.test.chosen and risk.came_before_failure(result):
                 result = self._assess(result, risk)

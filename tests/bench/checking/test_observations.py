@@ -1,12 +1,15 @@
 """Which limits may explain a failure, and what the run's record then says. The runs are made up."""
 
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
 from splitbrain import Aim, Fault, History, Outline, Plan, Test, Validity, Verdict
+from splitbrain.bench.checking.decision import decide
 from splitbrain.bench.checking.finished_run import AmbiguousResponse, FinishedRun, RunnerSummary
 from splitbrain.bench.checking.grades import CheckerError
+from splitbrain.bench.checking.observations import observed_failures
 from splitbrain.bench.checking.run_metrics import RunMetrics
 from splitbrain.bench.checking.stages import Verdicts
 from splitbrain.bench.runner.preparation import prepare
@@ -171,6 +174,25 @@ def test_an_ambiguous_response_explains_only_a_missed_recovery():
     assert (made.reason_code, made.doubts, made.responses) == ("unrecognized-read", ("unclear-response",), (read,))
     assert outcome(liveness=unserved(7), **unclear) == "invalid 0"
     assert outcome(liveness=unserved(6), verdicts=[INVALID], **unclear) == "invalid 0"
+
+
+@pytest.mark.parametrize(
+    ("workload", "first_error", "expected"),
+    [("tests", "exit code 1", "early-test-failure"), ("tests", None, "valid"), ("register", "exit code 1", "valid")],
+)
+def test_a_program_that_fails_only_at_first_is_unconfirmed(workload, first_error, expected):
+    first = Completion(operation=0, process=0, outcome="fail" if first_error else "ok", error=first_error, time=2)
+    events = [
+        Invocation(operation=0, process=0, f="check", time=1),
+        first,
+        Invocation(operation=1, process=0, f="check", time=3),
+        Completion(operation=1, process=0, outcome="ok", time=4),
+    ]
+    summary = RunnerSummary(operations=2, ended_at=5, units=(), healed_at=5, findings=(), liveness=SERVED)
+    finished = FinishedRun(History.from_events(events), summary, [], RuntimeRecord(effects=()))
+    run = SimpleNamespace(test=SimpleNamespace(workload=workload), finished=finished)
+    decision = decide(observed_failures(run, [VALID], ()))
+    assert (decision.code or decision.grade) == expected
 
 
 @pytest.mark.parametrize(("fail_on", "expected"), [("all", "invalid 0"), ("linearizable", "valid 1")])

@@ -113,6 +113,14 @@ def test_a_scheduled_skip_follows_the_declaration(reaction, arguments, grade, de
     assert run(declare("external", "timer", reaction, arguments), faults=[SKIP], seed=1).grade == grade
 
 
+def test_a_stored_test_ignores_the_declared_expiry_only_after_a_skip_that_the_search_chose(declare, capsys):
+    system = declare("external", "timer", "lose", "expiry=True")
+    verify(Test(system, schedule=[SKIP], seed=1, chosen=["skipped-time"]))
+    assert "ignored: lost write" in capsys.readouterr().out
+    with pytest.raises(AssertionError, match="shorter `idle` faults"):
+        verify(Test(system, schedule=[SKIP], seed=1))
+
+
 def test_a_permitted_exit_does_not_hide_the_crash_of_another_group(declare):
     groups = "'lease': splitbrain.Group(1), 'db': splitbrain.Group(1, clients=False, tolerance=Tolerance(expiry=False))"
     kill = Fault(family="kill", at="100ms", lasts="100ms", on="lease1")
