@@ -191,7 +191,7 @@ def names(name: str, argument: object) -> tuple[str, ...]:
     items = [*argument] if isinstance(argument, Iterable) and not isinstance(argument, str) else [argument]
     if not all(isinstance(item, str) for item in items):
         raise argument_error(f"{name} must be a list of names, as written by `--emit-test`", argument)
-    return tuple(items)
+    return tuple(map(str, items))
 
 
 def trace(_: str, argument: object) -> tuple[str, ...]:

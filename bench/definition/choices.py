@@ -3,8 +3,8 @@
 A correct system need not support them. So a failure of such a test gets control runs, whichever command runs it.
 """
 
-from collections.abc import Iterable
-from typing import Final
+from collections.abc import Iterable, Mapping
+from typing import Any, Final
 
 from msgspec.structs import replace
 
@@ -46,7 +46,7 @@ def options_of_user(test: Test) -> tuple[tuple[str, str], ...]:
 
 def chosen_sizes(test: Test) -> list[str]:
     """Return the risky sizes that the search chose, unless shrinking has undone that."""
-    sizes = [name for name in RISKY_SIZES if name in test.chosen]
+    sizes: list[str] = [name for name in RISKY_SIZES if name in test.chosen]
     if not (sizes and is_reduced(test)):
         return sizes
     defaults = defaults_of(test.system, test.workload, test.world, test.options)
@@ -66,7 +66,7 @@ def with_workload(test: Test) -> Test:
     """Replace explicit requests with the whole workload. A shrunk test keeps its faults, and regains its length."""
     if not is_reduced(test):
         return without_walk(test)
-    defaults = defaults_of(test.system, test.workload, test.world, test.options)
+    defaults: Mapping[str, Any] = defaults_of(test.system, test.workload, test.world, test.options)
     sizes = {name: max(getattr(test, name), defaults[name]) for name in ("operations", "time", "clients", "keys")}
     return replace(test, requests=(), trace=(), open_ended=True, **sizes)
 

@@ -93,6 +93,12 @@ def test_most_runs_of_the_whole_workload_must_be_checked(valid, code, count, pro
     assert unmet_need(results) == problem
 
 
+def test_a_shrunk_test_alone_need_not_be_valid():
+    assert not unmet_need(
+        [made_up(shrunk_test("write"), READ, ("write", "ok", 3), grade="inert", code="no-fault-tested")]
+    )
+
+
 @pytest.mark.parametrize(("outcome", "count"), [("ok", 0), ("info", 3), ("fail", 1)])
 def test_further_chances_are_given_only_while_a_request_is_unserved(outcome, count):
     def run_made_up(test):
