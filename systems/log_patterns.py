@@ -5,8 +5,8 @@ They come from an adapter's attributes, from `x-splitbrain` in a compose file, a
 
 import re
 import shlex
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Sequence
+from dataclasses import dataclass
 from pathlib import PurePosixPath
 from typing import Any, Final, NamedTuple, TypeAlias
 
@@ -16,6 +16,7 @@ FAIL_ON_LOG: Final = "fail_on_log"
 IGNORE_IN_LOG: Final = "ignore_in_log"
 """The name of the setting, and the `Crash.excuse` of a report that it matches."""
 LOG_OPTIONS: Final = (FAIL_ON_LOG, IGNORE_IN_LOG)
+_LOG_FILE: Final = re.compile(r"[\w./-]+\.(log|out|err|txt)")
 
 FailOnLog: TypeAlias = Sequence[str | tuple[str, str]]
 """Each entry is a regular expression for the server's output, or a log file and a regular expression for it."""
@@ -37,8 +38,6 @@ class LogPatterns:
     ignored: Sequence[re.Pattern[str]] = ()
     files: Sequence[LogFile] = ()
     advice: str = ""
-    ignore_option: str = ""
-    """The value of `-o ignore_in_log`."""
 
     def __add__(self, other: "LogPatterns") -> "LogPatterns":
         return LogPatterns(
@@ -46,19 +45,19 @@ class LogPatterns:
             (*self.ignored, *other.ignored),
             (*self.files, *other.files),
             self.advice or other.advice,
-            self.ignore_option or other.ignore_option,
         )
 
     def setting_to_ignore(self, pattern: str) -> str:
         if self.advice:
             return self.advice.replace("PATTERN", pattern)
-        either = f"{self.ignore_option}|{pattern}" if self.ignore_option else pattern  # An option has only one value.
-        return f"pass -o {shlex.quote(f'{IGNORE_IN_LOG}={either}')}"
+        return f"pass -o {shlex.quote(f'{IGNORE_IN_LOG}={pattern}')}"
 
 
 def log_patterns(fail_on_log: object, ignore_in_log: object, prefix: str = "", advice: str = "") -> LogPatterns:
     """Compile both settings. Raises UsageError, whose message begins with `prefix` and the setting's name."""
     subject = prefix + FAIL_ON_LOG
+    if isinstance(fail_on_log, tuple) and len(fail_on_log) == 2 and _LOG_FILE.fullmatch(str(fail_on_log[0])):
+        raise UsageError(f"{subject} is {fail_on_log!r:.80}: put a file and its pattern into a list, as in [(…, …)]")
     by_file: dict[str, list[re.Pattern[str]]] = {"": []}
     for entry in _entries(subject, fail_on_log):
         is_pair = isinstance(entry, tuple | list) and len(entry) == 2 and isinstance(entry[0], str)
@@ -70,11 +69,10 @@ def log_patterns(fail_on_log: object, ignore_in_log: object, prefix: str = "", a
     return LogPatterns(failing, ignored, [LogFile(file, file, patterns) for file, patterns in by_file.items()], advice)
 
 
-def patterns_in_options(options: Iterable[tuple[str, str]]) -> LogPatterns:
+def patterns_in_options(options: Sequence[tuple[str, str]]) -> LogPatterns:
     """Return the patterns of `-o fail_on_log=…` and `-o ignore_in_log=…`. Raises UsageError."""
-    values = dict(options)
-    failing, ignored = ([values[name]] if name in values else [] for name in LOG_OPTIONS)
-    return replace(log_patterns(failing, ignored, "-o "), ignore_option=values.get(IGNORE_IN_LOG, ""))
+    failing, ignored = ([value for name, value in options if name == setting] for setting in LOG_OPTIONS)
+    return log_patterns(failing, ignored, "-o ")
 
 
 def require_relative_files(patterns: LogPatterns, prefix: str) -> None:

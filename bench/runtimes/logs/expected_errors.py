@@ -30,7 +30,8 @@ _IO_MESSAGE: Final = re.compile(
 )
 _SOCKET_CALL: Final = re.compile(r"socket\.py|\.(accept|recv\w*|send\w*|getpeername)\(")
 _TRUNCATION: Final = re.compile(
-    r"\bEOF\b|EOF(Error|Exception)|UnexpectedEof|IncompleteRead|BadStatusLine|JSONDecodeError|JsonEOF"
+    r"\bEOF(\W*$| while)|unexpected EOF|EOF(Error|Exception)|UnexpectedEof|IncompleteRead|BadStatusLine"
+    r"|JSONDecodeError|JsonEOF"
     r"|unexpected end of (JSON input|data)|not enough values to unpack|unpack(_from)? requires a buffer"
     r"|pickle data was truncated|invalid literal for int\(\) with base 10: b?''$|NoSuchElementException: No line found"
 )
@@ -42,14 +43,25 @@ _FILE_READ: Final = re.compile(r"\bopen\(|\.read_(text|bytes)\(|FileInputStream|
 def is_expected(error: str, *, error_class: str = "", code: str = "") -> bool:
     """Return whether a fault can cause this error in a correct server.
 
-    `error` includes the class, if the language has one. `code` is the text of the innermost frames, which may show
-    that truncated input came from a file. A torn file is a failure, because the server must prevent or repair it.
+    `error` includes the class, if the language has one. `code` is the text of the innermost frames.
     """
-    name = re.split(r"[.$]", error_class)[-1]
+    name = _simple_name(error_class)
     if _BUG_CLASS.fullmatch(name):
         return bool(_NULL_LINE.search(error))
     if _IO_CLASS.search(name) or _IO_MESSAGE.search(error):
         return True
-    if name == "OSError":  # For example, a shutdown has closed the socket on which a thread waits.
-        return bool(_SOCKET_CALL.search(code))
-    return bool(_TRUNCATION.search(error)) and not _FILE_READ.search(code)
+    # For example, a shutdown has closed the socket on which a thread waits.
+    return name == "OSError" and bool(_SOCKET_CALL.search(code))
+
+
+def may_be_truncation(error: str, *, error_class: str = "", code: str = "") -> bool:
+    """Return whether a closed connection can cause this error. A stack trace rarely shows where the input came from.
+
+    If `code` shows a file, it is a failure, because the server must prevent or repair a torn file.
+    """
+    is_bug = _BUG_CLASS.fullmatch(_simple_name(error_class)) or _FILE_READ.search(code)
+    return bool(_TRUNCATION.search(error)) and not is_bug
+
+
+def _simple_name(error_class: str) -> str:
+    return re.split(r"[.$]", error_class)[-1]

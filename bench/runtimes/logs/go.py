@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import Final
 
-from .expected_errors import is_expected
+from .expected_errors import is_expected, may_be_truncation
 from .report import Frame, Owner, Report, Stack
 
 PANIC_HEADER: Final = re.compile(r"""(?:[^"']{0,200}?)http2?: panic serving \S+: (?P<error>.*)""")
@@ -47,7 +47,8 @@ def parse_panic(header: re.Match[str], lines: Sequence[str]) -> Report | None:
         return None
     # The frames before a `panic` are deferred calls, such as a middleware that logs the panic and repeats it.
     callers = frames[panics[-1] + 1 :]
-    return Report("panic", header["error"], [Stack(callers)]) if callers else None
+    error = header["error"]
+    return Report("panic", error, [Stack(callers)], may_be_truncation=may_be_truncation(error)) if callers else None
 
 
 def parse_structured_panic(header: re.Match[str], lines: Sequence[str]) -> Report | None:

@@ -1,12 +1,12 @@
 """Parses the uncaught exception of a thread in the JVM."""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import Final
 
-from .expected_errors import is_expected
+from .expected_errors import is_expected, may_be_truncation
 from .report import Frame, Owner, Report, Stack
 
 HEADER: Final = re.compile(r'(?:Exception in thread "(?P<thread>[^"]*)" )+(?P<rest>.*)')
@@ -26,10 +26,9 @@ class _Throwable:
     error: str
     frames: list[Frame] = field(default_factory=list)
 
-    @property
-    def is_expected(self) -> bool:
+    def satisfies(self, test: Callable[..., bool]) -> bool:
         code = " ".join(frame.function for frame in self.frames)
-        return is_expected(self.error, error_class=self.error.partition(":")[0], code=code)
+        return test(self.error, error_class=self.error.partition(":")[0], code=code)
 
 
 def parse(header: re.Match[str], lines: Sequence[str]) -> Report | None:
@@ -43,9 +42,15 @@ def parse(header: re.Match[str], lines: Sequence[str]) -> Report | None:
     """
     chain = _chain([header["rest"], *lines])
     frames = [frame for throwable in reversed(chain) for frame in throwable.frames]
-    if not frames or any(throwable.is_expected for throwable in chain):
+    if not frames or any(throwable.satisfies(is_expected) for throwable in chain):
         return None
-    return Report("uncaught exception", chain[-1].error, [Stack(frames)], is_in_main_thread=header["thread"] == "main")
+    return Report(
+        "uncaught exception",
+        chain[-1].error,
+        [Stack(frames)],
+        is_in_main_thread=header["thread"] == "main",
+        may_be_truncation=any(throwable.satisfies(may_be_truncation) for throwable in chain),
+    )
 
 
 def _chain(lines: Sequence[str]) -> list[_Throwable]:

@@ -1,19 +1,20 @@
 """Parses the exception that ends a Python thread, request handler, asyncio task or child process."""
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import takewhile
 from typing import Final
 
 from ..crash import LIBRARY_FRAME, MAX_TAIL_CHARS, without_values
 from ..logged_tracebacks import LoggedTraceback, without_group_margin
-from .expected_errors import is_expected
+from .expected_errors import is_expected, may_be_truncation
 from .report import Frame, Owner, Report, Stack
 
 HEADER: Final = re.compile(
     r'Exception in thread [^"].*:$|Process [\w:.-]+:$|(?:Exception ignored|Unhandled exception) in thread started by'
     r"|Exception (?:occurred|happened) during processing of request from "
+    r"""|[^"']{1,200}?Exception in thread Thread-\d+(?: \(\S+\))?:$"""  # after another thread's unfinished line
 )
 ASYNCIO_HEADER: Final = re.compile(
     r"""[^"']{0,200}?(?:Task exception was never retrieved$|Exception in callback \S"""
@@ -57,9 +58,8 @@ class _Raised:
         statement = takewhile(lambda line: not _FRAME.match(line), reversed(self.code))
         return self.link == _CAUSE or (self.link == _CONTEXT and any(map(_RAISE.search, statement)))
 
-    @property
-    def is_expected(self) -> bool:
-        return is_expected(self.error, error_class=self.error_class, code="\n".join(self.code))
+    def satisfies(self, test: Callable[..., bool]) -> bool:
+        return test(self.error, error_class=self.error_class, code="\n".join(self.code))
 
 
 def parse(header: re.Match[str], lines: Sequence[str]) -> Report | None:
@@ -71,23 +71,31 @@ def parse(header: re.Match[str], lines: Sequence[str]) -> Report | None:
         del quotas[key]
     KeyError: 'x'
     """
-    for chain in _chains(lines):
-        raised = chain[-1]
-        if raised.frames and not raised.error_class.endswith("ExceptionGroup") and not _is_expected(chain):
-            error = raised.error[:MAX_TAIL_CHARS]
-            reason = LoggedTraceback(raised.code, is_ignored=False).without_variable_words(without_values(error))
-            return Report("uncaught exception", error, [Stack(raised.frames)], reason)
-    return None
+    reports = filter(None, map(_report, _chains(lines)))
+    return min(reports, key=lambda report: report.may_be_truncation, default=None)
 
 
 def parse_asyncio(header: re.Match[str], lines: Sequence[str]) -> Report | None:
     return parse(header, lines) if lines and lines[0].startswith(_ASYNCIO_CONTEXT) else None
 
 
-def _is_expected(chain: Sequence[_Raised]) -> bool:
+def _report(chain: Sequence[_Raised]) -> Report | None:
+    raised = chain[-1]
+    if not raised.frames or raised.error_class.endswith("ExceptionGroup") or _has_cause(chain, is_expected):
+        return None
+    error = raised.error[:MAX_TAIL_CHARS]
+    reason = LoggedTraceback(raised.code, is_ignored=False).without_variable_words(without_values(error))
+    is_doubtful = _has_cause(chain, may_be_truncation)
+    return Report("uncaught exception", error, [Stack(raised.frames)], reason, may_be_truncation=is_doubtful)
+
+
+def _has_cause(chain: Sequence[_Raised], test: Callable[..., bool]) -> bool:
+    """Whether the last exception, or one that it only passes on, satisfies the test."""
     for raised in reversed(chain):
-        if raised.is_expected or not raised.wraps_previous:
-            return raised.is_expected
+        if raised.satisfies(test):
+            return True
+        if not raised.wraps_previous:
+            break
     return False
 
 

@@ -12,6 +12,7 @@ from splitbrain.reports.model.origin import CRASH, LogKind, Origin
 from ..crash import MAX_TAIL_CHARS, without_values
 
 MAX_SHOWN_FRAMES: Final = 8
+MAX_PATTERN_CHARS: Final = 100
 _ERROR_STEM: Final = re.compile(r"[A-Za-z][A-Za-z_. -]{2,60}")
 
 
@@ -62,6 +63,7 @@ class Report:
         stacks: One stack trace, or one for each access of a race. A match of the user's pattern has none.
         reason: The part of the error that is the same in every run. By default, its values are masked.
         is_in_main_thread: Whether the process usually exits next.
+        may_be_truncation: Whether input that a closed connection has cut short can cause it. It is then only a warning.
     """
 
     kind: LogKind
@@ -69,6 +71,7 @@ class Report:
     stacks: Sequence[Stack] = ()
     reason: str = ""
     is_in_main_thread: bool = False
+    may_be_truncation: bool = False
 
     @property
     def culprit(self) -> Frame | None:
@@ -105,8 +108,8 @@ class Report:
 
         It has no quotes or dollar signs, so that it can be pasted into Python, YAML or a shell.
         """
-        if (frame := self.culprit) is None:  # The words of the line, because its numbers differ between runs.
-            return ".*".join(re.findall(r"\b[A-Za-z_]+\b", self.summary)[:8]) or _escaped(self.summary)
+        if (frame := self.culprit) is None:  # The numbers in the line differ between runs.
+            return re.sub(r"\d+", r"\\d+", _escaped(self.summary[:MAX_PATTERN_CHARS]))
         stem = _ERROR_STEM.search(self.error[:MAX_TAIL_CHARS])
         location = _escaped(str(frame))
         if frame.function:  # Edits move lines, but not functions.

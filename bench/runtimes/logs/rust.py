@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import Final
 
-from .expected_errors import is_expected
+from .expected_errors import is_expected, may_be_truncation
 from .report import Frame, Owner, Report, Stack
 
 HEADER: Final = re.compile(r"thread '(?P<thread>[^']*)' (?:\(\d+\) )?panicked at (?P<rest>.+)")
@@ -34,7 +34,13 @@ def parse(header: re.Match[str], lines: Sequence[str]) -> Report | None:
     # The location stands for its frame in the backtrace, so that RUST_BACKTRACE does not change the origin.
     callers = (frame for frame in _backtrace(lines) if (frame.file, frame.line) != (location.file, location.line))
     error = panic["error"].partition("\n")[0]
-    return Report("panic", error, [Stack([location, *callers])], is_in_main_thread=header["thread"] == "main")
+    return Report(
+        "panic",
+        error,
+        [Stack([location, *callers])],
+        is_in_main_thread=header["thread"] == "main",
+        may_be_truncation=may_be_truncation(panic["error"]),
+    )
 
 
 def _backtrace(lines: Sequence[str]) -> Iterator[Frame]:

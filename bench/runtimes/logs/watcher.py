@@ -102,6 +102,7 @@ class LogWatcher:
         self._servers: dict[str, _Watched] = {}
         self._advice: dict[str, str] = {}
         """The warning for each suggested setting."""
+        self._truncations: dict[Origin, str] = {}
 
     def watch(
         self, server: LoggingServer, patterns: LogPatterns, directory: Path, may_exit: Callable[[], bool] = bool
@@ -150,8 +151,9 @@ class LogWatcher:
         return reports + [report for watched in self._servers.values() for report in self._release(watched, None)]
 
     def warnings(self) -> Iterator[str]:
-        """Yield the setting that would ignore each failure, and the log files that no server has created."""
+        """Yield the setting that would ignore each failure, the doubtful reports, and the missing log files."""
         yield from self._advice.values()
+        yield from self._truncations.values()
         files = [log for watched in self._servers.values() for log in watched.logs if log.name]
         for name in sorted({log.name for log in files} - {log.name for log in files if log.tail.has_existed}):
             yield f"fail_on_log: no server has created {name}, so its patterns were not checked"
@@ -187,11 +189,23 @@ class LogWatcher:
                 continue
             report = self._without_framework(logged)
             is_ignored = any(_matches(pattern, report, text) for pattern in watched.patterns.ignored)
+            if report.may_be_truncation:
+                if not is_ignored:
+                    self._warn_of_truncation(watched, report)
+                continue
             excuse = IGNORE_IN_LOG if is_ignored else circumstances.excuse
             if watched.counts[excuse] < MAX_REPORTS and (key := (report.origin, excuse)) not in watched.seen:
                 watched.seen.add(key)
                 watched.counts[excuse] += 1
                 watched.held.append(Found(report, text, circumstances._replace(excuse=excuse)))
+
+    def _warn_of_truncation(self, watched: _Watched, report: Report) -> None:
+        if len(self._truncations) < MAX_REPORTS:
+            warning = (
+                f"{watched.server.name} logged {report.summary}, which does not count because a closed connection can "
+                "cause it; if its input came from elsewhere, add it to fail_on_log"
+            )
+            self._truncations.setdefault(report.origin, warning)
 
     def _without_framework(self, report: Report) -> Report:
         """Treat the code of a course's framework as part of the runtime."""

@@ -1,9 +1,12 @@
 """Whether the passing runs of a stored test have still exercised what its failure needs."""
 
+from dataclasses import replace as changed
+
 import pytest
 from made_up_results import result_of
+from msgspec.structs import force_setattr, replace
 
-from splitbrain import Fault, Request, Test
+from splitbrain import Fault, Outline, Plan, Request, Test
 from splitbrain.bench.regression.needs import further_chances, unmet_need
 from splitbrain.nemesis.fault import Effect
 from splitbrain.support.units import SECOND
@@ -91,6 +94,29 @@ def test_most_runs_of_the_whole_workload_must_be_checked(valid, code, count, pro
     grade = "unknown" if code == "checker-limit" else "vacuous"
     results = [made_up(WHOLE, READ)] * valid + [made_up(WHOLE, READ, grade=grade, code=code)] * count
     assert unmet_need(results) == problem
+
+
+@pytest.mark.parametrize("fault", [replace(COMPACT, type=""), replace(COMPACT, family="partition", type="ring")])
+def test_only_a_named_administrative_operation_is_needed(fault):
+    assert not unmet_need([made_up(shrunk_test("write", [fault]), READ, ("write", "ok", 3))])
+
+
+def test_a_run_without_counts_adds_no_evidence():
+    result = made_up(WHOLE, READ)
+    assert unmet_need([changed(result, record=replace(result.record, tested=None))]) == "no request succeeds"
+
+
+@pytest.mark.parametrize("timing", [{"plan": Plan((), Outline(SECOND))}, {"trace": ("time out c0",)}])
+def test_a_request_whose_timing_is_fixed_may_stay_unserved(timing):
+    result = made_up(shrunk_test("write"), READ, ("write", "info", 3))
+    for name, value in timing.items():
+        force_setattr(result.test, name, value)
+    assert not unmet_need([result])
+
+
+def test_an_error_response_with_an_unknown_outcome_refuses_a_chosen_size():
+    result = made_up(shrunk_test("write", keys=9, chosen=["keys"]), READ, ("write", "info", 3))
+    assert not unmet_need([changed(result, rejected=frozenset({1})), made_up(WHOLE, ("write", "ok", 2))])
 
 
 def test_a_shrunk_test_alone_need_not_be_valid():

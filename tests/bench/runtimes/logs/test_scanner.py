@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.bench.runtimes.logs.expected_errors import is_expected
+from splitbrain.bench.runtimes.logs.expected_errors import is_expected, may_be_truncation
 from splitbrain.bench.runtimes.logs.report import Report
 from splitbrain.bench.runtimes.logs.scanner import MAX_LINE_BYTES, Scanner
 
@@ -44,7 +44,7 @@ def scan(text: str, *patterns: str, size: int = 1 << 16) -> list[Report]:
     scanner = Scanner([*map(re.compile, patterns)])
     data = text.encode()
     found = [each for start in range(0, len(data), size) for each in scanner.feed(data[start : start + size], int)]
-    return [each.report for each in (*found, *scanner.finish(int))]
+    return [each.report for each in (*found, *scanner.finish(int)) if not each.report.may_be_truncation]
 
 
 @pytest.mark.parametrize("name", FAILURES)
@@ -107,6 +107,16 @@ def test_a_bug_in_the_handler_of_a_connection_error_is_a_report():
     assert [report.summary for report in scan(text)] == [KEY_ERROR]
 
 
+def test_a_thread_may_die_in_the_middle_of_another_threads_line():
+    assert [report.summary for report in scan(f"compacting... {CAPTURED['python3.11-thread']}")] == [KEY_ERROR]
+
+
+def test_the_pattern_that_ignores_a_line_allows_only_other_numbers():
+    [report] = scan("invariant violated: a=3 (term 2)", "invariant violated")
+    assert re.search(report.ignore_pattern, "invariant violated: a=41 (term 7)")
+    assert not re.search(report.ignore_pattern, "invariant violated: a log has a gap (term 2)")
+
+
 def test_an_exception_class_may_have_any_name():
     [report] = scan(CAPTURED["python3.11-thread"].replace("KeyError: 'quota'", "LogGap: no entry"))
     assert report.error == "LogGap: no entry"
@@ -124,13 +134,16 @@ def test_an_exception_class_may_have_any_name():
         ("EOFError: Ran out of input", "pickle.load(open('snapshot', 'rb'))", False),
         ("FileNotFoundError: [Errno 2] No such file or directory: 'log'", "", False),
         ("KeyError: 'connection reset'", "", False),
+        ("reading the request: EOF", "", True),
+        ("wal corrupt: EOF before the commit index", "", False),
         ("AttributeError: 'ConnectionError' object has no attribute 'peer'", "", False),
         ('java.lang.NullPointerException: Cannot invoke "java.net.Socket.close()"', "", False),
         ('java.lang.NullPointerException: the return value of "java.io.BufferedReader.readLine()" is null', "", True),
     ],
 )
 def test_expected_errors(error, code, expected):
-    assert is_expected(error, error_class=error.partition(":")[0], code=code) == expected
+    tests = (is_expected, may_be_truncation)
+    assert any(test(error, error_class=error.partition(":")[0], code=code) for test in tests) == expected
 
 
 def test_the_order_of_a_races_accesses_does_not_change_its_origin():

@@ -138,8 +138,19 @@ def test_a_labs_framework_is_not_blamed(server):
     assert [event.origin.line for event in server.settle()] == [41]
 
 
-def test_the_advice_keeps_the_current_option():
-    assert patterns_in_options([("ignore_in_log", "a b")]).setting_to_ignore("c") == "pass -o 'ignore_in_log=a b|c'"
+@pytest.mark.parametrize("name", ["python3.11-json", "python3.11-unpack", "go1.19-eof", "java17-eof", "rust1.95-eof"])
+@pytest.mark.parametrize(("ignore_in_log", "warnings"), [((), 1), (["EOF|Eof|JSON|unpack"], 0)])
+def test_truncated_input_is_a_warning(name, ignore_in_log, warnings, server):
+    watcher = server.watch(ignore_in_log=ignore_in_log)
+    server.write((CAPTURED / f"{name}.txt").read_text() * 2)
+    assert watcher.remaining() == []
+    assert ["a closed connection can cause it" in text for text in watcher.warnings()] == [True] * warnings
+
+
+def test_an_option_may_be_repeated():
+    patterns = patterns_in_options([("fail_on_log", "a"), ("fail_on_log", "b"), ("ignore_in_log", "c")])
+    assert [each.pattern for each in patterns.failing] == ["a", "b"]
+    assert patterns.setting_to_ignore("d e") == "pass -o 'ignore_in_log=d e'"
 
 
 @pytest.mark.parametrize(
@@ -149,6 +160,7 @@ def test_the_advice_keeps_the_current_option():
         ("fail_on_log", [("db.log", "[")], "not a valid regular expression"),
         ("fail_on_log", [("/var/log/db.log", "x")], "outside the server's directory"),
         ("fail_on_log", "ERROR", "pass a list"),
+        ("fail_on_log", ("logs/db.log", "PANIC"), "into a list"),
         ("ignore_in_log", [3], "as a string"),
         ("ignore_in_log", ["known|"], "matches every line"),
     ],
