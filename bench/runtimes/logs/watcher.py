@@ -255,5 +255,6 @@ class LogWatcher:
 
 def _matches(pattern: re.Pattern[str], report: Report, text: str) -> bool:
     """Match the summary, the first line or a frame. The rest of the `text` may include unrelated output."""
-    frames = (f"{frame.path}:{frame.line} in {frame.function}" for stack in report.stacks for frame in stack.frames)
-    return any(map(pattern.search, (report.summary, text.partition("\n")[0], *frames)))
+    frames = (frame for stack in report.stacks for frame in stack.frames if frame.owner != Owner.RUNTIME)
+    locations = (f"{frame.path}:{frame.line} in {frame.function}" for frame in frames)
+    return any(map(pattern.search, (report.summary, text.partition("\n")[0], *locations)))

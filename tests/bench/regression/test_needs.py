@@ -66,6 +66,19 @@ def test_a_request_for_any_client_is_not_served_by_an_earlier_one():
     assert not unmet_need([made_up(test, READ, ("read", "ok", 3))])
 
 
+def test_a_request_for_one_client_is_not_served_by_another():
+    test = shrunk_test("write")
+    assert "is never served" in unmet_need([made_up(test, READ, ("write", "info", 3), ("write", "ok", 4, "x", 1))])
+
+
+def test_only_the_unserved_request_is_retried():
+    def run_made_up(test):
+        return made_up(test, READ, ("write", "info", 3))
+
+    *_, retried = further_chances([run_made_up(shrunk_test("write"))], run_made_up)
+    assert [request.f for request in retried.test.requests] == ["read", "write", "write"]
+
+
 def test_one_variation_may_serve_a_request():
     test = shrunk_test("write")
     assert not unmet_need([made_up(test, READ, ("write", "info", 3)), made_up(test, ("write", "ok", 3))])

@@ -87,6 +87,15 @@ def test_a_failure_without_a_related_test_has_only_its_own_variations(assess):
     assert all(each.test.requests for each in assessment.variations)
 
 
+@pytest.mark.parametrize("guarded", [None, changed(GUARDED, related_test=None)])
+def test_a_lost_crash_point_is_inconclusive_if_no_other_is_reached(guarded, assess, monkeypatch):
+    monkeypatch.setattr(stored_test, "lost_sites", lambda result: ["fsync log"])
+    monkeypatch.setattr(stored_test, "retargeted_runs", lambda result, run: ())
+    assessment = assess(lambda test: "", guarded)
+    assert assessment.status == "inconclusive"
+    assert assessment.reason.endswith("no server reaches 'fsync log' anymore")
+
+
 def test_an_unmet_need_is_inconclusive(assess):
     assert assess(lambda test: "", changed(GUARDED, needs=["admin.compact"])).status == "inconclusive"
 

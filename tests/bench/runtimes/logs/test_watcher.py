@@ -147,6 +147,13 @@ def test_truncated_input_is_a_warning(name, ignore_in_log, warnings, server):
     assert ["a closed connection can cause it" in text for text in watcher.warnings()] == [True] * warnings
 
 
+def test_a_frame_of_the_runtime_ignores_nothing(server):
+    assert "threading.py" in THREAD
+    server.watch(ignore_in_log=["threading.py"])
+    server.write(THREAD)
+    assert [event.ignore_reason for event in server.settle()] == [""]
+
+
 def test_an_option_may_be_repeated():
     patterns = patterns_in_options([("fail_on_log", "a"), ("fail_on_log", "b"), ("ignore_in_log", "c")])
     assert [each.pattern for each in patterns.failing] == ["a", "b"]
