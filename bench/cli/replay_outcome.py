@@ -239,5 +239,7 @@ def _related_test(path: Path, test: Test) -> Test | None:
     related = related or checkpoint.original or checkpoint.smallest
     if related is None or is_reduced(related) == is_reduced(test):
         return None
-    options = tuple((dict(related.options) | dict(test.options)).items())  # Shrinking may have removed knobs.
-    return replace(related, options=options, **{name: getattr(test, name) for name in CODE_FIELDS})
+    removed_knobs = (pair for pair in related.options if pair[0] not in dict(test.options))
+    return replace(
+        related, options=(*removed_knobs, *test.options), **{name: getattr(test, name) for name in CODE_FIELDS}
+    )

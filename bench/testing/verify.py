@@ -136,6 +136,7 @@ def _skip_on_other_architecture(test: Test, recorded_on: str) -> None:
 
 def _report_pass(assessment: Assessment) -> None:
     """Print the notes and caveats of a test that passed."""
+    record = assessment.result.record
     if assessment.lost_trigger:
         _note(
             f"{assessment.summary}, but the original trigger is no longer tested, because {assessment.lost_trigger}; "
@@ -143,12 +144,11 @@ def _report_pass(assessment: Assessment) -> None:
         )
     elif assessment.variations:
         _note(f"gone: {assessment.summary}; to confirm the fix of a rare bug, {SEARCH_AGAIN}")
+        # For example, a "fixed" shutdown may now hang until the server is killed.
+        for warning in sorted({*record.warnings} - {caveat.text for caveat in record.caveats}):
+            _note(warning)
     for text in assessment.ignored:
         _note(text)
-    record = assessment.result.record
-    if assessment.variations:  # For example, a "fixed" shutdown may now hang until the server is killed.
-        for warning in record.warnings:
-            _note(warning)
     for caveat in record.caveats:
         sys.stdout.write(f"{CAVEAT}{caveat.code}: {printable(caveat.text)}\n")
     if record.grade == "unknown":

@@ -149,8 +149,8 @@ class FailureTracker:
         current = self._test_at(self.nearest(stored))
         system_fields = {name: getattr(current, name) for name in SYSTEM_FIELDS}
         if _aim_of(stored).get("enlarges_values"):  # The search added this option, so the current plan lacks it.
-            options = dict(current.options) | {large_values.OPTION: "large"}
-            system_fields["options"] = tuple(options.items())
+            others = (pair for pair in current.options if pair[0] != large_values.OPTION)
+            system_fields["options"] = (*others, (large_values.OPTION, "large"))
         try:
             test = msgspec.convert({**stored, **msgspec.to_builtins(system_fields)}, Test)
             runs_in_real_time = Job(test=test).is_real_time

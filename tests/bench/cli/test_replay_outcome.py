@@ -2,12 +2,14 @@
 
 from dataclasses import replace as changed
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from made_up_results import failing, result_of
 from msgspec.structs import replace
 
-from splitbrain import Test, save
+from splitbrain import Request, Test, save
+from splitbrain.bench.cli import replay_outcome
 from splitbrain.bench.cli.recorded_runs import needs_controls
 from splitbrain.bench.cli.replay_outcome import Replay, outcome_lines, stored_failure
 from splitbrain.bench.regression.stored_test import Assessment
@@ -20,6 +22,7 @@ from splitbrain.reports.model.origin import Origin
 pytestmark = pytest.mark.usefixtures("in_tmp_path")
 
 TEST = Test("ping_pong")
+SHRUNK = Test("ping_pong", faults="none", requests=[Request("read", "x", thread=0, at=0)], time="1s")
 READ = ("read", "ok", 0)
 
 
@@ -67,6 +70,39 @@ def test_a_bundled_system_is_edited_by_a_commit_of_the_same_release(system, chan
     Path("store.py").write_text("from splitbrain.systems.raft.system import system")
     made = replay(result_of(TEST), result_of(Test(system)))
     assert changed(made, now=replace(made.before, **changes)).is_edited == is_edited
+
+
+def test_another_option_is_an_edit():
+    assert replay(result_of(TEST, facts=(("bug", "planted"),)), result_of(TEST, facts=())).is_edited
+
+
+@pytest.mark.parametrize("fields", [{}, failing("SIGSEGV") | {"cut_short": True}])
+def test_only_a_complete_failure_is_searched_for(fields):
+    made = replay(result_of(TEST, **fields), result_of(TEST))
+    assert stored_failure(Path(), TEST, made.recorded) is None
+    assert made.has_same_events is (None if fields else True)
+
+
+@pytest.mark.parametrize("source", ["neighbor", "original", "smallest"])
+@pytest.mark.parametrize(
+    ("test", "other", "folder", "needs"),
+    [
+        (TEST, SHRUNK, "run", ()),
+        (SHRUNK, TEST, "run/smallest", ("admin.compact",)),
+        (TEST, TEST, "run", ("admin.compact",)),
+    ],
+)
+def test_the_related_test_and_the_needs_of_a_stored_failure(test, other, folder, needs, source, monkeypatch):
+    checkpoint = SimpleNamespace(**{"original": None, "smallest": None, source: other})
+    monkeypatch.setattr(replay_outcome, "read_checkpoint", lambda path: checkpoint)
+    monkeypatch.setattr(replay_outcome, "read_recorded", lambda path: SimpleNamespace(test=other))
+    Path("run/smallest").mkdir(parents=True)
+    if source == "neighbor":
+        Path("run/smallest/test.json" if folder == "run" else "run/test.json").touch()
+
+    recorded = results(result_of(test, episodes=["admin.compact"], **failing("SIGSEGV")))
+    failure = stored_failure(Path(folder), test, recorded)
+    assert (failure.related_test, tuple(failure.needs)) == (None if other is test else other, needs)
 
 
 def test_a_pass_in_real_time_confirms_no_fix():

@@ -60,6 +60,7 @@ def test_control_runs(without, other_seed, alone, permits, may_be_limit, outcome
         ([WRITTEN, ("write", "info", 2, "y")], False),
         ([WRITTEN, ("write", "fail", 2, "y"), ("write", "info", 3, "z")], False),
         ([WRITTEN], False),
+        ([WRITTEN, ("write", "fail", 2, "y"), ("read", "fail", 3, "y")], True),
         ([WRITTEN, ("write", "fail", 2, "y"), ("read", "ok", 3)], True),
         ([WRITTEN, ("read", "fail", 2)], False),  # It withholds an accepted write.
         ([WRITTEN, ("write", "fail", 2)], True),
