@@ -191,6 +191,8 @@ def _comparison(replay: Replay) -> str:
         difference = replay.history_difference
         if not difference and recorded.grade != replayed.grade:
             difference = f"the verdict was {verdict_label(recorded.grade)}"
+        if not difference and replay.result.found_by and replay.outcome == "other-failure":
+            difference = "the failures are not"
         if difference:
             return f"NOT the same as recorded: the event logs are equal, but {difference}."
         return "Same as recorded: the event logs are equal."

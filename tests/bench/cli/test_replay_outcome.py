@@ -126,6 +126,15 @@ def test_the_same_run_has_the_same_events_history_and_verdict(operation, fields,
     assert made.has_same_events == (operation == READ and "event_log" not in fields)
 
 
+@pytest.mark.parametrize(("failure", "is_same"), [("SIGSEGV", True), ("SIGFPE", False)])
+def test_the_same_run_has_the_same_failure(failure, is_same):
+    recorded = result_of(TEST, **failing("SIGSEGV"))
+    replayed = failing(failure)
+    replayed["crashes"] = (replace(replayed["crashes"][0], sentence="s1 exited" if is_same else "s1 divided by zero"),)
+    made = replay(recorded, result_of(TEST, **replayed), "failed")
+    assert next(outcome_lines(made)).text.startswith("Same as recorded") == is_same
+
+
 def test_a_failure_is_recognized_by_its_origin_its_cause_or_its_key():
     failed = result_of(TEST, **failing("liveness"))
     recorded, failure = results(failed), failure_of(failed)
