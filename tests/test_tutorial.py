@@ -63,8 +63,8 @@ def test_tutorial_transcripts_match_the_text() -> None:
         "INVALID  lost write",
         "  Crash point: .* truncated",
         "Same as",
-        "2 failed",
-        "2 passed",
+        "1 failed",
+        "1 passed",
         "2 passed",
     )
     assert re.search("".join(rf"^{step}(?s:.*)" for step in steps), shown, re.MULTILINE)

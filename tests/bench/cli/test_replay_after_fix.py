@@ -171,6 +171,7 @@ def test_a_system_without_a_liveness_bound_may_lose_a_request_after_the_faults(l
     assert assess(result).status == status
 
 
+@pytest.mark.slow
 def test_a_request_for_any_client_counts_as_served():
     result = run("primary_backup", seed=1, faults="none", requests=[Request("write", "x", 1)])
     assert assess(result).status == "passed"

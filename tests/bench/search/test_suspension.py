@@ -84,7 +84,7 @@ def test_a_crash_names_its_stall_and_shrinks_to_a_test_with_that_one(store):
     text = Path("test_race.py").read_text()
     assert text.count('family="stall"') == 1
     printed = module("pytest", "test_race.py")
-    assert "2 failed" in printed
+    assert "1 failed" in printed
     assert "--emit-test" not in printed
 
 

@@ -25,7 +25,7 @@ FIX = [(SAVE, 'fopen("new", "w");'), (SYNC, f'{SYNC} rename("new", "data"); int 
 
 @pytest.fixture(scope="module")
 def output_after_changes(tmp_path_factory):
-    """Gives the output of the tutorial's kept tests after changes to its server."""
+    """Gives the output of the tutorial's kept test after changes to its server."""
     folder = tmp_path_factory.mktemp("kept")
 
     def python(words):
@@ -51,16 +51,16 @@ def output_after_changes(tmp_path_factory):
 @pytest.mark.slow
 @pytest.mark.long
 @pytest.mark.parametrize("change", HARMLESS)
-def test_both_tests_fail_after_a_harmless_change(change, output_after_changes):
-    assert "2 failed" in output_after_changes(HARMLESS[change])
+def test_the_test_fails_after_a_harmless_change(change, output_after_changes):
+    assert "1 failed" in output_after_changes(HARMLESS[change])
 
 
 @needs_tracer
 @pytest.mark.slow
 @pytest.mark.long
-def test_both_tests_pass_after_the_fix_and_say_that_their_site_is_gone(output_after_changes):
+def test_the_test_passes_after_the_fix_and_says_that_its_site_is_gone(output_after_changes):
     printed = output_after_changes(FIX)
-    assert ("2 passed" in printed, printed.count("no server reaches")) == (True, 2)
+    assert ("1 passed" in printed, printed.count("no server reaches")) == (True, 1)
 
 
 def test_each_server_takes_the_leaders_place_together_with_its_client():
