@@ -46,7 +46,8 @@ ORDERS = {
             "investigation",
             "date_fallback",
         ),
-        *("dense", "shrinking", "search", "model_checking", "campaign", "labs", "kits", "testing", "web", "cli"),
+        *("dense", "shrinking", "search", "regression", "model_checking", "campaign"),
+        *("labs", "kits", "testing", "web", "cli"),
     ),
     "bench.campaign": ("execution", "grouping", "tracking", "output", "seed_series", "session", "orchestration"),
     "bench.runtimes": (

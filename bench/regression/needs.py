@@ -56,7 +56,10 @@ def unmet_need(results: Sequence[RunResult], needs: Iterable[str] = ()) -> str:
     unchecked = [result for result in whole if _is_unchecked(result)]
     if len(unchecked) > len(whole) // RUNS_PER_UNCHECKED:
         return f"{len(unchecked)} of its runs are inconclusive: {unchecked[0].record.sentence}"
-    if whole and not any(result.grade == "valid" for result in results):
+    # The faults of a shrunk test may be too short to overlap an operation of the whole workload.
+    with_shrunk_faults = (result for result in whole if schedule and result.test.schedule == schedule)
+    is_checked = any(permits_pass(result.record, "series") for result in with_shrunk_faults)
+    if whole and not (is_checked or any(result.grade == "valid" for result in results)):
         return f"all its runs are inconclusive: {whole[0].record.sentence}"
     return ""
 

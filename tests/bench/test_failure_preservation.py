@@ -171,8 +171,10 @@ def test_an_ignored_failure_prints_a_reproducing_command_even_when_quiet(monkeyp
     made = MadeUpRuns(monkeypatch, lambda had: "crash" if "idle" in had else "valid")
     assert command(["run", "compacting_store:expiring", *SEARCH[2:], "-q"]) == 0
     shown = capsys.readouterr().out.partition(". Run again: splitbrain ")[2].splitlines()[0]
-    assert command(shown.split()) == 2
-    assert made.runs[-1].had == {"idle"}
+    replay_number = len(made.runs)
+    assert command(shown.split()) == 0
+    assert made.runs[replay_number].had == {"idle"}
+    assert "ignored: " in capsys.readouterr().out
 
 
 def test_a_campaign_that_is_interrupted_in_a_rerun_has_stored_its_failure(monkeypatch, capsys):

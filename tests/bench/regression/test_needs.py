@@ -132,6 +132,20 @@ def test_an_error_response_with_an_unknown_outcome_refuses_a_chosen_size():
     assert not unmet_need([changed(result, rejected=frozenset({1})), made_up(WHOLE, ("write", "ok", 2))])
 
 
+@pytest.mark.parametrize(
+    ("schedule", "whole", "code", "is_met"),
+    [
+        ([KILL], WHOLE, "no-operation-under-faults", True),
+        ([KILL], WHOLE, "few-successes", False),
+        ([KILL], Test("raft"), "no-operation-under-faults", False),
+        ([], Test("raft"), "no-operation-under-faults", False),
+    ],
+)
+def test_the_whole_workload_need_not_overlap_the_faults_of_a_shrunk_test(schedule, whole, code, is_met):
+    undecided = made_up(shrunk_test("write", schedule), READ, ("write", "ok", 3), grade="unknown", code="checker-limit")
+    assert bool(unmet_need([undecided, made_up(whole, READ, grade="inert", code=code)])) != is_met
+
+
 def test_a_shrunk_test_alone_need_not_be_valid():
     assert not unmet_need(
         [made_up(shrunk_test("write"), READ, ("write", "ok", 3), grade="inert", code="no-fault-tested")]

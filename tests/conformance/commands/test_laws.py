@@ -72,10 +72,9 @@ def test_a_system_passes_after_the_printed_declaration(case, command, declare, c
     printed = cli(command, system_of(case, declare), expect=NOT_A_PASS).output
     assert not re.search("INVALID|CRASHED", printed)
     if case.trigger == "timer":
-        declarations = re.findall(r"`Tolerance\((expiry=\w+)\)`", printed)
-        assert declarations[:2] == ["expiry=True", "expiry=False"]
-        assert "(kill=1)" in printed, "the declaration must not turn off the kills"
-        assert "ignored: " in cli(command, declare(*case[:3], declarations[0]), expect=VALID).output
+        assert "`tolerance=Tolerance(kill=1, expiry=True)`" in printed, "the declaration must not turn off the kills"
+        assert "`expiry=False`" in printed
+        assert "ignored: " in cli(command, declare(*case[:3], "expiry=True"), expect=VALID).output
     else:
         option = re.search(r"pass `(-.+?)`", printed)[1]
         assert case.trigger in option

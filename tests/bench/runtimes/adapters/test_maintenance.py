@@ -8,6 +8,7 @@ from traced import needs_tracer
 
 from splitbrain import Fault, Request, Trigger, UsageError, run
 from splitbrain.bench.exit_codes import INVALID
+from splitbrain.bench.regression.needs import unmet_need
 from splitbrain.support.units import SECOND
 
 pytestmark = [pytest.mark.slow, needs_tracer, pytest.mark.usefixtures("in_tmp_path")]
@@ -143,10 +144,10 @@ def test_a_kill_can_interrupt_a_shutdown(system, grade):
     assert (record.grade, record.tested.episodes) == (grade, {"deploy": 2, "kill": 1})
 
 
-@pytest.mark.parametrize(("system", "grade"), [("log", "valid"), ("misspelled", "inert")])
-def test_a_regression_test_needs_its_operation(system, grade):
+@pytest.mark.parametrize(("system", "problem"), [("log", ""), ("misspelled", "admin compact never succeeds")])
+def test_a_regression_test_needs_its_operation(system, problem):
     kill = Fault(family="kill", at="2s", lasts="1ms")
-    assert run_with(system, admin("compact"), kill, requests=WRITE_THEN_READ, time="5s").grade == grade
+    assert unmet_need([run_with(system, admin("compact"), kill, requests=WRITE_THEN_READ, time="5s")]) == problem
 
 
 @pytest.mark.real_time
