@@ -78,7 +78,7 @@ def test_replay_agrees_with_the_emitted_test(cli, system, bug):
 
     edit_test(shrunk, bug=None)
     replayed = replay(cli, shrunk)
-    fixed = re.sub(r" *bug=.*\n", "", source)
+    fixed = re.sub(r'bug="[^"]*"', "bug=None", source)
     assert (replayed["outcome"], replayed["exit_code"], exit_code_of(fixed)) == ("failure-gone", 0, 0)
     assert replayed["confirm"] == f"splitbrain run {system} --seed {seed} --until-failure"
 
