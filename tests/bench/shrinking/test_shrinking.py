@@ -261,5 +261,5 @@ def test_shrink_does_not_announce_its_rerun_as_a_new_failure(
     assert main.run(["shrink", "mine", "-j", "1", "--emit-test", "test_mine.py"]) == 1
     progress = capsys.readouterr().err
     assert "analyzing it" not in progress
-    has_new_seed = f"seed={original.seed}," not in Path("test_mine.py").read_text()
+    has_new_seed = f"seed={original.seed}," not in Path("test_mine.py").read_text().partition("ORIGINAL = ")[0]
     assert (f"changed the seed from {original.seed} to" in progress) == has_new_seed

@@ -54,14 +54,11 @@ def test_a_failure_shrinks_to_a_test_that_passes_with_the_correct_server(capsys:
     emitted = runpy.run_path("test_it.py")
     assert len(emitted["TEST"].requests) <= 10
     assert emitted["ORIGINAL"] == recorded.test
-    tests = [name for name in emitted if name.startswith("test_")]
-    assert len(tests) == 2
-    for name in tests:
-        with pytest.raises(AssertionError, match="splitbrain replay "):
-            emitted[name]()
+    (name,) = (name for name in emitted if name.startswith("test_"))
+    with pytest.raises(AssertionError, match="splitbrain replay "):
+        emitted[name]()
     Path("test_it.py").write_text(Path("test_it.py").read_text().replace("import forgetful", "import plain"))
-    for name in tests:
-        runpy.run_path("test_it.py")[name]()
+    runpy.run_path("test_it.py")[name]()
 
 
 @pytest.mark.long_except("stalling-liveness")
