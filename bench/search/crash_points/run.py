@@ -31,7 +31,7 @@ class CrashPointRun(SearchRun):
         if not result.found_by and any(crash.excuse == "idle" for crash in result.record.crashes):
             self._avoid(SKIPPED_TIME.name)
         # A stored test may have only time skips left. The run itself then cannot ignore the declared expiry.
-        elif SKIPPED_TIME.code in result.test.chosen and SKIPPED_TIME.permits(result):
+        elif _is_unconfirmed_after_chosen_skip(result) and SKIPPED_TIME.permits(result):
             result = with_skip_counted(result)
         for risk in RISKS:
             if result.found_by and risk.code in result.test.chosen and risk.came_before_failure(result):
@@ -87,3 +87,7 @@ class CrashPointRun(SearchRun):
         question = f"the run fails only with {risk.label}: {witness.sentence}; {risk.advice(result.test)}"
         remark = f"This happens only with {risk.label}, and {risk.limit}. The search continues without {risk.label}"
         self._decide_limit(result, witness, replace(limit, code=risk.code, question=question, remark=remark))
+
+
+def _is_unconfirmed_after_chosen_skip(result: RunResult) -> bool:
+    return result.record.reason_code == SKIPPED_TIME.code and SKIPPED_TIME.code in result.test.chosen
