@@ -25,7 +25,7 @@ def group_of(database: Adapter, site: Site) -> Group:
 
 
 def shutdown_of(database: Adapter, site: Site) -> Shutdown:
-    """Return the settings of the server's group. Those that it omits come from the adapter that starts the server."""
+    """Return the stop signal and grace period of the server's group, or else those of the server's adapter."""
     group = group_of(database, site)
     adapter = adapter_of(database, site)[0]
     signal, grace = adapter.stop_signal, adapter.grace

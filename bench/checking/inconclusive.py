@@ -94,7 +94,8 @@ def _reasons(run: RunMetrics) -> Iterator[InconclusiveReason]:
     # The test asked for thread suspensions ("stalls"), but none occurred.
     if not finished.faults and (run.test.faults == "stall" or (run.test.plan and run.test.plan.stalls)):
         yield InconclusiveReason(NO_STALL, "no-thread-suspended", "inert")
-    for grade, code, rule in APPLICATION_RULES if is_application else RULES:
+    rules = APPLICATION_RULES if is_application else RULES
+    for grade, code, rule in rules:
         if sentence := rule(run):
             yield InconclusiveReason(sentence, code, grade)
 

@@ -71,7 +71,7 @@ class Assessment:
 
     @property
     def summary(self) -> str:
-        """What was tried, for a test that passed."""
+        """The number of runs of a test that passed, as a phrase for its report."""
         if not self.variations:
             return "the recorded run passes"
         return f"the recorded run and {pluralize(len(self.variations), 'variation')} pass"

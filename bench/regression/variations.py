@@ -107,7 +107,8 @@ def variations(recorded: RunResult) -> Iterator[Test]:
     if repeats_walk(test):
         yield as_new_walks(test)
     is_dense = repeats_walk(test) or stands_for_walks(test)
-    for seed in range(FIRST_SEED, FIRST_SEED + (counts.dense if is_dense else counts.unshrunk)):
+    seed_count = counts.dense if is_dense else counts.unshrunk
+    for seed in range(FIRST_SEED, FIRST_SEED + seed_count):
         # Every second run keeps the recorded faults. The others draw their own, unless the test lists them.
         keeps_faults = seed % 2 == 0 and not (is_dense or test.schedule)
         yield variation(replace(test, plan=recorded.plan) if keeps_faults else test, seed)

@@ -70,7 +70,7 @@ class Risk:
 
 @dataclass(frozen=True)
 class RiskAssessment:
-    """What the control runs show. `witness` demonstrates it, and `without_move` is a rerun without the risky move."""
+    """The result of the control runs. `witness` is the run that decides, and `without_move` lacks the risky move."""
 
     witness: RunResult
     without_move: RunResult

@@ -23,7 +23,9 @@ def watch_logs(backend: Backend, servers: Iterable[Server], injector: FaultInjec
         is_simulated=backend.simulator is not None,
         lab=config.system.lab,
     )
-    for server in servers if config.test.rules.scans_logs else ():
+    if not config.test.rules.scans_logs:
+        return watcher
+    for server in servers:
         directory = backend.workspace.path / server.name
         watcher.watch(server, _patterns_of(server, config), directory, partial(_may_exit, server))
         server.on_write = partial(watcher.read, server.name)

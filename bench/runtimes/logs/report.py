@@ -98,8 +98,11 @@ class Report:
         for stack in self.stacks:
             frames = [frame for frame in stack.frames if frame.owner != Owner.RUNTIME] or stack.frames
             start = max(0, frames.index(stack.culprit) - 1)  # Keep the call that failed, but not a library's internals.
-            shown = reversed(frames[start : start + MAX_SHOWN_FRAMES // len(self.stacks)])
-            lines += (f"{stack.title}:", *(f"  {frame}" for frame in shown)) if stack.title else map(str, shown)
+            printed_frames = reversed(frames[start : start + MAX_SHOWN_FRAMES // len(self.stacks)])
+            if stack.title:
+                lines += (f"{stack.title}:", *(f"  {frame}" for frame in printed_frames))
+            else:
+                lines += map(str, printed_frames)
         return tuple(lines)
 
     @property

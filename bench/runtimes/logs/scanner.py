@@ -123,8 +123,8 @@ class Scanner(Generic[Stamp]):
         for pattern in self._patterns:
             if match := pattern.search(line):
                 start = match.start() if match.end() > MAX_TAIL_CHARS else 0
-                shown = line[start : start + MAX_TAIL_CHARS].strip()
-                yield Found(Report(PATTERN_MATCH, shown, reason=pattern.pattern), line, stamp())
+                excerpt = line[start : start + MAX_TAIL_CHARS].strip()
+                yield Found(Report(PATTERN_MATCH, excerpt, reason=pattern.pattern), line, stamp())
                 return
 
     def _close_candidate(self) -> Iterator[Found[Stamp]]:

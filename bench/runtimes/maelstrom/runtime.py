@@ -122,8 +122,10 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
     def _watch_logs(self, now: Callable[[], int], *, is_simulated: bool) -> None:
         test = self._config.test
         self._log_watcher = LogWatcher(now, self._injector.exit_ignore_reason, is_simulated=is_simulated)
-        for node in self._nodes.values() if test.rules.scans_logs else ():
-            self._log_watcher.watch(node, patterns_in_options(test.options), self._workspace.path / node.name)
+        if test.rules.scans_logs:
+            patterns = patterns_in_options(test.options)
+            for node in self._nodes.values():
+                self._log_watcher.watch(node, patterns, self._workspace.path / node.name)
 
     def __enter__(self) -> Self:
         try:

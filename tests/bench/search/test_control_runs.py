@@ -1,4 +1,4 @@
-"""What the control runs of a risky move, and the responses to a large size, show. The runs are made up."""
+"""Control runs of risky moves, and clean refusals of large sizes. The runs are made up."""
 
 from dataclasses import replace as changed
 
