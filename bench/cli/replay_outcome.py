@@ -17,7 +17,9 @@ from msgspec.structs import replace
 from splitbrain.reports.events.files import open_text
 from splitbrain.reports.formatting.labels import verdict_label
 from splitbrain.reports.formatting.text import format_value, printable
-from splitbrain.reports.model.failure import Failure, failures_of
+from splitbrain.reports.model.failure import Failure, failures_of, inner_failures
+from splitbrain.reports.model.origin import LIVENESS
+from splitbrain.reports.model.record import RunRecord
 from splitbrain.reports.terminal.brief import command_line
 from splitbrain.reports.terminal.line import Line
 
@@ -32,7 +34,7 @@ from ..runner.search_command import search_command
 from ..runtimes.provenance import Provenance, host_changes, recorded_version, system_changes
 from ..shrinking.checkpoint import read_checkpoint
 from ..storage.file_names import CALLS, EVENTS, SHRUNK_DIR, TEST
-from ..storage.run_directory import Results, read_recorded
+from ..storage.run_directory import Results, read_checkers, read_recorded
 
 Outcome: TypeAlias = Literal["same-failure", "other-failure", "failure-gone", "diverged", "inconclusive"]
 
@@ -109,7 +111,8 @@ class Replay:
         if not self.had_failure:
             return None
         if failures := list(failures_of(self.deciding_run)):
-            return "same-failure" if any(_is_recorded(self.recorded, each) for each in failures) else "other-failure"
+            is_same = any(_is_recorded(self.path, self.recorded, each) for each in failures)
+            return "same-failure" if is_same else "other-failure"
         if self.assessment.status != "passed" or self.has_same_events is None:
             return "inconclusive"
         return "failure-gone" if self.is_edited else "diverged"
@@ -132,7 +135,7 @@ def stored_failure(path: Path, test: Test, recorded: Results) -> StoredFailure |
     related = _related_test(path, test)
     # A shrunk test has only the operations that the failure needs.
     needs = record.tested.admin_operations if record.tested and not (related and is_reduced(related)) else ()
-    return StoredFailure(partial(_is_recorded, recorded), related, needs)
+    return StoredFailure(partial(_is_recorded, path, recorded), related, needs)
 
 
 def outcome_lines(replay: Replay) -> Iterator[Line]:
@@ -223,12 +226,22 @@ def _divergence(replay: Replay) -> str:
     return "\n".join((text, *divergence(RunObservation.stored(replay.path), RunObservation.stored(directory), changes)))
 
 
-def _is_recorded(recorded: Results, failure: Failure) -> bool:
-    """Whether the recorded run had this failure. Old releases stored only its `cause`."""
+def _is_recorded(path: Path, recorded: Results, failure: Failure) -> bool:
+    """Whether the recorded run had this failure. Old releases stored only its `cause`, or only what found it."""
+    if recorded.format == 1:
+        return failure.finder in _finders(path, recorded.record)
     if failure.origin == recorded.origin or failure.cause == recorded.cause:
         return True
     violation = recorded.violation
     return violation is not None and failure.has_key(f"{violation.found_by}: {violation.kind}")
+
+
+def _finders(path: Path, record: RunRecord) -> Iterator[str]:
+    """Yield the `finder` of each failure of a stored run."""
+    yield from read_checkers(path, "invalid")
+    yield from (failure.finder for failure in inner_failures(record.crashes, record.findings))
+    if record.liveness.promised and not record.liveness.met:
+        yield LIVENESS
 
 
 def _related_test(path: Path, test: Test) -> Test | None:

@@ -16,6 +16,7 @@ from splitbrain.bench.regression.stored_test import Assessment
 from splitbrain.bench.run_writer import results_of
 from splitbrain.bench.runner.preparation import provenance_of
 from splitbrain.bench.storage.file_names import HISTORY
+from splitbrain.bench.storage.run_directory import Results, read_results
 from splitbrain.reports.model.failure import Failure, failure_of
 from splitbrain.reports.model.origin import Origin
 
@@ -147,6 +148,20 @@ def test_a_failure_is_recognized_by_its_origin_its_cause_or_its_key():
     matches = stored_failure(Path(), TEST, replace(unknown, violation=stale)).matches
     lost_write = Failure("answer", Origin("linearizable", "lost write"), "lost write", 0, "", anomaly="lost write")
     assert (matches(lost_write), matches(failure)) == (True, False)
+
+
+@pytest.mark.parametrize("name", ["SIGSEGV", "liveness"])
+def test_results_of_format_1_recognize_a_failure_by_its_finder(name):
+    failures = {each: failure_of(result_of(TEST, **failing(each))) for each in ("SIGSEGV", "liveness")}
+    matches = stored_failure(Path(), TEST, Results(record=result_of(TEST, **failing(name)).record)).matches
+    assert [each for each, failure in failures.items() if matches(failure)] == [name]
+
+
+def test_results_of_format_1_recognize_the_failure_of_their_checker():
+    path = Path(__file__).parents[2] / "released/0.2/runs/03-shrunk-raft-invalid"
+    matches = stored_failure(path, TEST, read_results(path)).matches
+    failures = [Failure("answer", Origin(checker, "stale read"), "", 0, "") for checker in ("linearizable", "set")]
+    assert list(map(matches, failures)) == [True, False]
 
 
 @pytest.mark.parametrize(
