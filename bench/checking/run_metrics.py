@@ -122,6 +122,8 @@ class RunMetrics:
                 for effect in self.effective_faults
                 if effect.family in KILLS and effect.stopped is not None
             ),
+            shutdown_crashes=self.finished.runtime.shutdown_crashes,
+            unclean_shutdowns=self.finished.runtime.unclean_shutdowns,
             # The number of faults of each type.
             episodes=dict(sorted(Counter(map(coverage_name, self.effective_faults)).items())),
         )

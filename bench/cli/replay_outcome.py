@@ -20,6 +20,7 @@ from splitbrain.reports.formatting.text import format_value, printable
 from splitbrain.reports.model.failure import Failure, failures_of, inner_failures
 from splitbrain.reports.model.origin import LIVENESS
 from splitbrain.reports.model.record import RunRecord
+from splitbrain.reports.model.run_counts import ADMIN_PREFIX
 from splitbrain.reports.terminal.brief import command_line
 from splitbrain.reports.terminal.line import Line
 
@@ -133,8 +134,9 @@ def stored_failure(path: Path, test: Test, recorded: Results) -> StoredFailure |
     if exit_code_for(record.grade) != INVALID or not (record.event_log and record.is_complete):
         return None
     related = _related_test(path, test)
-    # A shrunk test has only the operations that the failure needs.
-    needs = record.tested.admin_operations if record.tested and not (related and is_reduced(related)) else ()
+    needs = record.tested.needs if record.tested else ()
+    if related and is_reduced(related):  # Its faults are the only administrative operations that the failure needs.
+        needs = tuple(need for need in needs if not need.startswith(ADMIN_PREFIX))
     return StoredFailure(partial(_is_recorded, path, recorded), related, needs)
 
 

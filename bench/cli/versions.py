@@ -22,6 +22,7 @@ from splitbrain.systems.database import programs_of
 from ..campaign.grouping.versions import VersionTally, comparisons
 from ..definition.test import Test
 from ..exit_codes import INVALID, NOT_A_PASS, VALID
+from ..regression.needs import unmet_stored_need
 from ..regression.stored_test import run_stored
 from ..regression.variations import FIRST_SEED, variation
 from ..run import Recording, run
@@ -73,7 +74,7 @@ def command(
     tests = _tests(stored.test, binaries, program)
     failed = _failed_record(path)
     checks = _failed_checks(path, failed)
-    needs = failed.tested.admin_operations if failed.tested else ()
+    needs = failed.tested.needs if failed.tested else ()
     plan = read_plan(path)
     tallies = [VersionTally(label) for label in tests]
     with suppress(KeyboardInterrupt):
@@ -119,8 +120,9 @@ def command(
     # `found` counts the runs that reproduced the failure.
     if any(tally.found for tally in tallies):
         return INVALID
-    unmet = [(tally, name) for tally in tallies for name in needs if name not in tally.tested.admin_operations]
-    show([Line(f"{tally.label} was not tested, because {name} never succeeded.", "unsure") for tally, name in unmet])
+    problems = {tally.label: unmet_stored_need(needs, tally.tested, tally.tested) for tally in tallies}
+    unmet = [f"{label} was not tested, because {problem}." for label, problem in problems.items() if problem]
+    show([Line(text, "unsure") for text in unmet])
     return VALID if all(tally.passed == runs for tally in tallies) and not unmet else NOT_A_PASS
 
 

@@ -8,7 +8,7 @@ tell them apart:
     was refused      refuse a lock that is held, or a 9th key  for others of its type, in the whole workload
 """
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace as changed
 from typing import Final
 
@@ -17,7 +17,7 @@ from msgspec.structs import replace
 from splitbrain.checkers.models.values import on_key
 from splitbrain.histories.operation import Operation
 from splitbrain.reports.model.pass_rule import permits_pass
-from splitbrain.reports.model.run_counts import ADMIN_PREFIX, RunCounts
+from splitbrain.reports.model.run_counts import ADMIN_PREFIX, CLEAN_SHUTDOWN, RunCounts
 
 from ..checking.writes import was_served
 from ..definition.choices import REFUSABLE_SIZES, chosen_sizes, with_workload
@@ -40,9 +40,10 @@ def unmet_need(results: Sequence[RunResult], needs: Iterable[str] = ()) -> str:
     # Shrinking has shown that the failure needs each remaining fault.
     schedule = shrunk[0].test.schedule if shrunk else ()
     scheduled = [ADMIN_PREFIX + fault.type for fault in schedule if fault.family == "admin" and fault.type]
-    tested = sum((result.record.tested or RunCounts() for result in results), RunCounts())
-    if missing := {*needs, *scheduled}.difference(tested.admin_operations):
-        return f"admin {min(missing).removeprefix(ADMIN_PREFIX)} never succeeds"
+    counts = [result.record.tested or RunCounts() for result in results]
+    tested = sum(counts, RunCounts())
+    if problem := unmet_stored_need({*needs, *scheduled}, counts[0], tested):
+        return problem
 
     if not tested.succeeded:
         return "no request succeeds"
@@ -62,6 +63,17 @@ def unmet_need(results: Sequence[RunResult], needs: Iterable[str] = ()) -> str:
     if whole and not (is_checked or any(result.grade == "valid" for result in results)):
         return f"all its runs are inconclusive: {whole[0].record.sentence}"
     return ""
+
+
+def unmet_stored_need(needs: Collection[str], recorded: RunCounts, total: RunCounts) -> str:
+    """Describe one of a failure's `RunCounts.needs` that its recorded run and the variations do not meet, or return "".
+
+    Only the recorded run must shut down cleanly, because the other faults of a variation may rightly prevent that.
+    """
+    if CLEAN_SHUTDOWN in needs and recorded.unclean_shutdowns:
+        return "a server's shutdown now hangs or ends with an error"
+    missing = set(needs).difference(total.episodes, [CLEAN_SHUTDOWN])
+    return f"admin {min(missing).removeprefix(ADMIN_PREFIX)} never succeeds" if missing else ""
 
 
 def further_chances(results: Sequence[RunResult], run: Run) -> Iterator[RunResult]:

@@ -44,7 +44,7 @@ class StoredFailure:
     Attributes:
         matches: Recognizes the failure.
         related_test: The test before shrinking for a shrunk one, and the reverse.
-        needs: The administrative operations that succeeded in the failed run, such as `admin.compact`.
+        needs: The `RunCounts.needs` of the failed run, such as `admin.compact`.
     """
 
     matches: Callable[[Failure], bool]

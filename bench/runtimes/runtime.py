@@ -115,6 +115,9 @@ class RuntimeRecord(Struct, frozen=True, kw_only=True):
     """The warning about an administrative operation that could not be undone, if there is one."""
     failed_after_start: str = ""
     """The description of an `after_start` step that did not succeed after the faults, if there is one."""
+    shutdown_crashes: int = 0
+    unclean_shutdowns: int = 0
+    """These two are as in `RunCounts`."""
     needs_control_run: bool = False
     """Whether an application failed to serve after a kill during its first start. It may fail without faults too."""
 

@@ -131,7 +131,7 @@ def _function(result: RunResult, key: str, folder: Path, *, has_original: bool) 
     arguments = ["TEST", _keyword_argument("kept_for", key)]
     if has_original:
         arguments.append("original=ORIGINAL")
-    if needs := result.record.tested and result.record.tested.admin_operations:
+    if needs := result.record.tested and result.record.tested.needs:
         arguments.append(_keyword_argument("needs", needs))
     if runtime_kind_for(test).uses_tracer:
         arguments.append(_keyword_argument("recorded_on", host_architecture_name()))

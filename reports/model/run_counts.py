@@ -10,6 +10,7 @@ from ..formatting.text import pluralize
 
 MAX_NAMED_TYPES: Final = 2  # `summary` only counts the fault types if there are more.
 ADMIN_PREFIX: Final = "admin."  # `episodes` counts an administrative operation under a name such as `admin.compact`.
+CLEAN_SHUTDOWN: Final = "clean-shutdown"  # What a crash during a shutdown needs. A hang must not count as its fix.
 
 
 class RunCounts(msgspec.Struct, frozen=True, kw_only=True):
@@ -36,6 +37,9 @@ class RunCounts(msgspec.Struct, frozen=True, kw_only=True):
     expects_failover: bool = True
     """False if the system declares that it has none."""
     restarts: int = 0
+    shutdown_crashes: int = 0
+    unclean_shutdowns: int = 0
+    """Shutdowns that ended with an error, or with a kill after the grace period."""
     episodes: dict[str, int] = {}
     """The number of faults that had an effect, by fault type."""
 
@@ -51,6 +55,8 @@ class RunCounts(msgspec.Struct, frozen=True, kw_only=True):
             leader_faults=self.leader_faults + other.leader_faults,
             expects_failover=self.expects_failover and other.expects_failover,
             restarts=self.restarts + other.restarts,
+            shutdown_crashes=self.shutdown_crashes + other.shutdown_crashes,
+            unclean_shutdowns=self.unclean_shutdowns + other.unclean_shutdowns,
             episodes=dict(sorted((Counter(self.episodes) + Counter(other.episodes)).items())),
         )
 
@@ -71,9 +77,10 @@ class RunCounts(msgspec.Struct, frozen=True, kw_only=True):
         return ", ".join(filter(None, parts))
 
     @property
-    def admin_operations(self) -> tuple[str, ...]:
-        """The administrative operations that succeeded, by their names in `episodes`."""
-        return tuple(name for name in self.episodes if name.startswith(ADMIN_PREFIX))
+    def needs(self) -> tuple[str, ...]:
+        """What must still work after a fix of this run's failure, such as the operation `admin.compact`."""
+        operations = tuple(name for name in self.episodes if name.startswith(ADMIN_PREFIX))
+        return (*operations, CLEAN_SHUTDOWN) if self.shutdown_crashes else operations
 
     @property
     def faults(self) -> int:

@@ -145,7 +145,7 @@ class DatabaseUpdate:
             failure=row.key,
             origin=row.group_origin,
             failed_at=row.failed_at,
-            needs=(row.tested and row.tested.admin_operations) or UNSET,
+            needs=(row.tested and row.tested.needs) or UNSET,
             name=row.name,
             sentence=row.sentence,
             test=stored_test(with_plan(campaign.plan.job_of(row).test)),

@@ -49,7 +49,7 @@ class Example(msgspec.Struct, frozen=True, kw_only=True):
     origin: Origin | None = None  # the failure's identity, independent of wording; None in releases up to 0.7
     failed_at: int | None = None  # nanoseconds into the run
     needs: tuple[str, ...] | msgspec.UnsetType = msgspec.UNSET
-    """The administrative operations that succeeded in the run, such as `admin.compact`."""
+    """The `RunCounts.needs` of the run, such as `admin.compact`."""
 
     @property
     def key(self) -> str:

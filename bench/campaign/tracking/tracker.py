@@ -19,11 +19,13 @@ from msgspec.structs import replace
 
 from splitbrain.errors import SplitbrainError
 from splitbrain.reports.model import legacy
+from splitbrain.reports.model.run_counts import RunCounts
 from splitbrain.systems import large_values
 from splitbrain.systems.running.names import is_cluster
 
 from ...definition.test import OPTIONS, Test, as_data
 from ...exit_codes import INVALID
+from ...regression.needs import unmet_stored_need
 from ...search.knob_choice import nearest_values, open_knobs, with_knobs
 from ..execution.job import Job
 from ..execution.row import RerunRow
@@ -102,11 +104,12 @@ class FailureTracker:
 
     @property
     def has_unmet_need(self) -> bool:
-        """Whether no rerun of the first example performed one of its administrative operations. No pass counts then."""
+        """Whether the reruns of the first example lack something that its failure needs. No pass counts then."""
         example = self.tracked.examples[0]
-        counts = [rerun.tested for rerun in self.reruns if rerun.of == example.key and rerun.tested]
-        performed = {name for each in counts for name in each.admin_operations}
-        return bool(counts) and not performed.issuperset(example.needs or ())
+        counts = [(each.purpose, each.tested) for each in self.reruns if each.of == example.key and each.tested]
+        recorded = sum((tested for purpose, tested in counts if purpose == "example"), RunCounts())
+        total = sum((tested for _, tested in counts), RunCounts())
+        return bool(counts and unmet_stored_need(example.needs or (), recorded, total))
 
     def with_reruns(self) -> TrackedFailure:
         """Return the group with the reruns added to its counts. An original seed proves little, and is not counted."""

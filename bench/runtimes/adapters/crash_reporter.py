@@ -33,6 +33,8 @@ class CrashReporter:
     ) -> None:
         self.has_crashed = False
         """True once a server is down after a crash that no fault explains."""
+        self.shutdown_crashes = 0
+        """The number of crashes after a stop signal that no fault explains."""
         self._backend = backend
         self._events = events
         self._injector = injector
@@ -91,6 +93,8 @@ class CrashReporter:
         explain = self._injector.exited if is_down else self._injector.explain_exit
         excuse = explain(name, may_be_watchdog=self._may_have_watchdog(server) and may_excuse(DISK_STALL, origin))
         self.has_crashed |= is_down and not excuse
+        if server.log_stop_offset is not None and not excuse:
+            self.shutdown_crashes += 1
         self._events.append(Crashed(name, sentence, excuse, details=details, origin=origin, log=last_log_lines(server)))
         if self._injector.is_damaged(name):
             self._on_corrupt_server_exit()

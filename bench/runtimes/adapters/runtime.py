@@ -367,6 +367,8 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             caveats=tuple(self._admin.caveats(self._injector.effects.values())),
             failed_undo=self._admin.failed_undo,
             failed_after_start=self._startup.failed_after_start,
+            shutdown_crashes=self._crashes.shutdown_crashes,
+            unclean_shutdowns=self._shutdowns.unclean_count,
             read_contacts=self._served.contacts or {},
             spans=self._recorder.spans,
             moments=self._injector.points.observed_triggers,

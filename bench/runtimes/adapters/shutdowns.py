@@ -25,6 +25,7 @@ class GracefulShutdowns:
     def __init__(self, servers: Mapping[str, Server], time: Time, *, upgrades_gracefully: bool) -> None:
         self.warnings: dict[str, str] = {}
         """The latest unclean shutdown of each server."""
+        self.unclean_count = 0
         self.acts_as_docker = False
         """Whether the first exit ends a shutdown, and no other fault interrupts it. Applications set this."""
         self._servers = servers
@@ -67,11 +68,14 @@ class GracefulShutdowns:
         if self._deadlines.pop(name, None) is None:
             return
         server, family = self._servers[name], self._families[name]
+        problem = ""
         if not is_interrupted and self._signal_survivors(server):
-            grace = duration(server.shutdown.grace)
-            self.warnings[name] = f"{family}: {name} still ran {grace} after its stop signal, and was killed"
+            problem = f"still ran {duration(server.shutdown.grace)} after its stop signal, and was killed"
         if server.has_failed_shutdown:
-            self.warnings[name] = f"{family}: {name} shut down {describe_exit_code(server.exit_code)}; see its log"
+            problem = f"shut down {describe_exit_code(server.exit_code)}; see its log"
+        if problem:
+            self.warnings[name] = f"{family}: {name} {problem}"
+            self.unclean_count += 1
 
     def _signal_survivors(self, server: Server) -> bool:
         """Return whether the server still runs."""

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 from made_up_results import failing, result_of
-from msgspec.structs import replace
+from msgspec.structs import force_setattr, replace
 
 from splitbrain import Request, Test, save
 from splitbrain.bench.cli import replay_outcome
@@ -102,8 +102,10 @@ def test_the_related_test_and_the_needs_of_a_stored_failure(test, other, folder,
         Path("run/smallest/test.json" if folder == "run" else "run/test.json").touch()
 
     recorded = results(result_of(test, episodes=["admin.compact"], **failing("SIGSEGV")))
+    force_setattr(recorded.record.tested, "shutdown_crashes", 1)
     failure = stored_failure(Path(folder), test, recorded)
-    assert (failure.related_test, tuple(failure.needs)) == (None if other is test else other, needs)
+    assert failure.related_test == (None if other is test else other)
+    assert tuple(failure.needs) == (*needs, "clean-shutdown")
 
 
 def test_a_pass_in_real_time_confirms_no_fix():

@@ -9,6 +9,7 @@ from msgspec.structs import force_setattr, replace
 from splitbrain import Fault, Outline, Plan, Request, Test
 from splitbrain.bench.regression.needs import further_chances, unmet_need
 from splitbrain.nemesis.fault import Effect
+from splitbrain.reports.model.run_counts import RunCounts
 from splitbrain.support.units import SECOND
 
 KILL = Fault(family="kill", at="1s", lasts="1s")
@@ -91,6 +92,20 @@ def test_an_administrative_operation_must_succeed(schedule, needs):
     refused, performed = (made_up(test, READ, ("write", "ok", 3), episodes=each) for each in ([], ["admin.compact"]))
     assert unmet_need([refused], needs) == "admin compact never succeeds"
     assert not unmet_need([refused, performed], needs)
+
+
+@pytest.mark.parametrize(
+    ("shutdown_crashes", "recorded", "varied", "is_met"),
+    [(1, 0, 0, True), (1, 1, 0, False), (1, 0, 1, True), (0, 1, 1, True)],
+)
+def test_the_recorded_run_of_a_shutdown_crash_must_shut_down_cleanly(shutdown_crashes, recorded, varied, is_met):
+    def with_unclean_shutdowns(count):
+        result = made_up(WHOLE, READ)
+        tested = replace(result.record.tested, unclean_shutdowns=count)
+        return changed(result, record=replace(result.record, tested=tested))
+
+    results = [with_unclean_shutdowns(recorded), with_unclean_shutdowns(varied)]
+    assert (not unmet_need(results, RunCounts(shutdown_crashes=shutdown_crashes).needs)) == is_met
 
 
 @pytest.mark.parametrize(

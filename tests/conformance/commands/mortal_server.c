@@ -32,6 +32,7 @@ static void end(void) {
     if (ends_by("illegal")) raise(SIGILL);
     if (ends_by("abort")) abort();
     if (ends_by("exit")) exit(3);
+    while (ends_by("hang")) pause();
     if (ends_by("panic")) {
         print_stack();
         exit(2);

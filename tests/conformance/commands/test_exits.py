@@ -12,6 +12,7 @@ from traced import needs_tracer
 
 from splitbrain import run
 from splitbrain.bench.exit_codes import INVALID, VALID
+from splitbrain.bench.regression.needs import unmet_need
 
 pytestmark = [pytest.mark.slow, needs_tracer]
 
@@ -120,6 +121,16 @@ def test_other_crashes(scenario, ending, error, crashes_in):
 def test_a_routine_exit_is_no_crash(scenario, assert_passes):
     """Before a stop signal, the server has logged a stack trace that it survived."""
     assert_passes(scenario, "exit")
+
+
+@pytest.mark.long_except("hang-False")
+@pytest.mark.parametrize(("ending", "is_fixed"), [("hang", False), ("exit", False), ("recover", True)])
+def test_a_crash_in_a_shutdown_needs_a_clean_shutdown(ending, is_fixed, declare):
+    crashed, edited = (
+        run(**declare("stop", each, {"family": "deploy"}), trials=False) for each in ("segfault", ending)
+    )
+    problem = "" if is_fixed else "a server's shutdown now hangs or ends with an error"
+    assert unmet_need([edited], crashed.record.tested.needs) == problem
 
 
 def test_an_upgrade_grants_the_grace_period(assert_passes):

@@ -27,6 +27,7 @@ from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.storage.lookup import outdated_warning, resolve_campaign
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.model.origin import Origin
+from splitbrain.reports.model.run_counts import RunCounts
 
 CAUSES = {
     "x": "linearizable: stale read, of get",
@@ -38,10 +39,20 @@ CAUSES = {
     "K": "one-leader: there are two leaders",
     "r": "one-leader: reworded",
     "n": "one-leader: nobody leads",
+    "A": "linearizable: lost write, of get",
+    "S": "crash: SIGSEGV",
 }
 ORIGINS = {"k": ("two", 1), "K": ("two", 2), "r": ("reworded", 1), "n": ("none", 2)}
 """The reason and the time of each failure. The others have no origin, as in the campaigns of earlier releases."""
-GRADES = {".": "valid", "?": "inert", "!": "not started"}
+GRADES = {".": "valid", "a": "valid", "u": "valid", "-": "valid", "?": "inert", "!": "not started"}
+COUNTS = {
+    "A": RunCounts(episodes={"admin.compact": 1}),
+    "a": RunCounts(episodes={"admin.compact": 1}),
+    "S": RunCounts(shutdown_crashes=1),
+    "u": RunCounts(unclean_shutdowns=1),
+    "-": RunCounts(),
+}
+"""What a run has tested. The capital letters fail."""
 Script = Callable[[Test], str]
 
 
@@ -69,10 +80,10 @@ class Scripted:
         letter, *sites = shlex.split(self._script(job.test))
         if letter == "^":
             raise KeyboardInterrupt
-        cause = CAUSES.get(letter, "" if letter == "." else GRADES.get(letter))
-        row = replace(
-            row_without_result(job, GRADES.get(letter, "invalid"), ""), cause=cause, operations=job.test.operations
-        )
+        grade = GRADES.get(letter, "invalid")
+        cause = CAUSES.get(letter, "" if grade == "valid" else grade)
+        row = row_without_result(job, grade, "")
+        row = replace(row, cause=cause, operations=job.test.operations, tested=COUNTS.get(letter))
         if letter in CAUSES and job.directory:
             Path(job.directory).mkdir(exist_ok=True)
             Path(job.directory, "test.json").write_text("{}")
@@ -338,6 +349,14 @@ def test_a_real_time_failure_is_rerun_once_and_resolved_by_passes(run_nightly: N
     run_nightly(failing_on_seed(0), 2, options)
     assert [run_nightly(".", 20, options), run_nightly(".", 20, options)] == [OPEN, GONE]
     assert len(run_nightly.begun) == 21
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("failure", "fake_fix", "fix"), [("A", "-", "a"), ("S", "u", "-")])
+def test_no_pass_counts_without_what_the_failure_needs(run_nightly: NightlyCampaigns, failure, fake_fix, fix) -> None:
+    assert run_nightly(failure, 2) == NEW
+    assert run_nightly(fake_fix, 8)[1] == {"not seen": 1}
+    assert run_nightly(fix, 8) == GONE
 
 
 @pytest.mark.slow
