@@ -3,7 +3,7 @@
 import re
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
-from itertools import takewhile
+from itertools import pairwise, takewhile
 from typing import Final
 
 from ..crash import LIBRARY_FRAME, MAX_TAIL_CHARS, without_values
@@ -102,12 +102,18 @@ def _has_cause(chain: Sequence[_Raised], test: Callable[..., bool]) -> bool:
 def _chains(lines: Sequence[str]) -> Iterator[list[_Raised]]:
     """Yield the chain of the exception, and of each member if it is a group."""
     starts = [index for index, line in enumerate(lines) if _GROUP_MEMBER.match(line)]
-    for start, end in zip([0, *starts], [*starts, len(lines)], strict=True):
-        if not (chain := _chain([*map(without_group_margin, lines[start:end])])):
-            continue
+    outermost, *members = (lines[start:end] for start, end in pairwise([0, *starts, len(lines)]))
+    chain = _chain([*map(without_group_margin, outermost)])
+    if chain:
         yield chain
-        if start == 0 and not chain[-1].error_class.endswith("ExceptionGroup"):
-            return  # The members belong to a later traceback.
+    if chain and not chain[-1].error_class.endswith("ExceptionGroup"):
+        return  # The members belong to a later traceback.
+    for member in members:
+        own_lines = [without_group_margin(line) for line in member if line.lstrip().startswith("|")]
+        if member_chain := _chain(own_lines):
+            yield member_chain
+        elif chain and own_lines and _ANY_EXCEPTION.match(own_lines[0]):  # It was never raised, so it has no frames.
+            yield [_Raised(own_lines[0], chain[-1].code, link="")]
 
 
 def _chain(lines: Sequence[str]) -> list[_Raised]:

@@ -36,6 +36,7 @@ FAILURES = {
     **dict.fromkeys(("python3.6-handler", "python3.6-protocol", "python3.11-thread"), KEY_ERROR),
     **dict.fromkeys(("python3.11-task_logging", "python3.13-chained", "python3.13-group"), KEY_ERROR),
     **dict.fromkeys(("python3.13-process", "python3.13-protocol", "python3.14-raw", "python3.14-stream"), KEY_ERROR),
+    "python3.11-unraised": "ValueError: no quota (app.py:3 in validate)",
 }
 HARMLESS = sorted(CAPTURED.keys() - FAILURES.keys())
 
@@ -72,7 +73,7 @@ def test_a_kill_cannot_turn_a_connection_error_into_a_report(name):
     assert not [end for end in range(0, len(text), 3) if scan(text[:end])]
 
 
-@pytest.mark.parametrize("name", ["python3.11-reset", "python3.13-wrapped", "java17-eof"])
+@pytest.mark.parametrize("name", ["python3.11-reset", "python3.11-iounraised", "python3.13-wrapped", "java17-eof"])
 @pytest.mark.parametrize("other", ["Leader: n2", "INFO: applied", "done", ""])
 def test_another_threads_line_cannot_turn_a_connection_error_into_a_report(name, other):
     lines = CAPTURED[name].split("\n")
