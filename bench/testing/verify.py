@@ -74,7 +74,7 @@ def verify(
         kept_for: The failure that a regression test guards against; set by `--emit-test`. If the test passes, its
             variations run too, in case a code change has only moved the bug. It fails if they are inconclusive.
         original: The test before shrinking, which gets variations too; set by `--emit-test`.
-        needs: What must still succeed, such as `admin.compact` or `clean-shutdown`; set by `--emit-test`.
+        needs: The steps that must still succeed, such as `admin.compact` or `clean-shutdown`; set by `--emit-test`.
         recorded_on: The architecture on which external servers had the failure `kept_for`; set by `--emit-test`. On
             another architecture, the test can still fail, but raises SkipTest instead of passing.
         options: The arguments of `Test`, such as `seed`, `time` or `mode`.

@@ -10,7 +10,7 @@ from ..formatting.text import pluralize
 
 MAX_NAMED_TYPES: Final = 2  # `summary` only counts the fault types if there are more.
 ADMIN_PREFIX: Final = "admin."  # `episodes` counts an administrative operation under a name such as `admin.compact`.
-CLEAN_SHUTDOWN: Final = "clean-shutdown"  # What a crash during a shutdown needs. A hang must not count as its fix.
+CLEAN_SHUTDOWN: Final = "clean-shutdown"  # The need of a crash during a shutdown, so that a hang is no fix.
 
 
 class RunCounts(msgspec.Struct, frozen=True, kw_only=True):
@@ -78,7 +78,7 @@ class RunCounts(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def needs(self) -> tuple[str, ...]:
-        """What must still work after a fix of this run's failure, such as the operation `admin.compact`."""
+        """The administrative operations that succeeded, and `CLEAN_SHUTDOWN` after a crash during a shutdown."""
         operations = tuple(name for name in self.episodes if name.startswith(ADMIN_PREFIX))
         return (*operations, CLEAN_SHUTDOWN) if self.shutdown_crashes else operations
 

@@ -52,7 +52,7 @@ COUNTS = {
     "u": RunCounts(unclean_shutdowns=1),
     "-": RunCounts(),
 }
-"""What a run has tested. The capital letters fail."""
+"""The `tested` counts of a run, by its letter in a script. The runs `A` and `S` fail."""
 Script = Callable[[Test], str]
 
 
