@@ -58,6 +58,14 @@ class LiveChecker:
         )
         return (*self._checker_errors, *((too_many,) if keys else ()))
 
+    def bound_work(self) -> None:
+        """Leave a key to the final check as soon as it becomes expensive."""
+        from splitbrain.checkers.linearizability.streaming import Streaming  # Only live checks load it.
+
+        for stream in self._streams:
+            if isinstance(stream, Streaming):
+                stream.bound_work()
+
     def on_history_event(self, event: Event) -> None:
         """Feed a history event to the checkers."""
         for stream in tuple(self._streams):

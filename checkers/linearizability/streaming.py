@@ -41,6 +41,8 @@ MAX_CREDIT_OPERATIONS: Final = 100
 A step tries an operation or compares two configurations. A key that runs out of credit is abandoned too. Otherwise,
 with many unknown outcomes, the check would take longer than the run.
 """
+BOUNDED_CONFIGURATIONS, BOUNDED_CREDIT_OPERATIONS = 100, 10
+"""The limits of a check that only saves time. Those above let appends with unknown outcomes cost more than the run."""
 
 Responses: TypeAlias = frozenset[Hashable]
 """Outputs that the model allows."""
@@ -55,6 +57,7 @@ class Streaming:
 
     def __init__(self, model: Model, configurations: int = MAX_CONFIGURATIONS) -> None:
         self.given_up: list[Value] = []
+        self._credit_operations = MAX_CREDIT_OPERATIONS
         self._model = model
         self._limit = configurations
         self._objects: dict[Value, _Object | None] = {}  # None once the key is invalid or given up.
@@ -65,6 +68,11 @@ class Streaming:
     def configurations(self) -> int:
         """The number of configurations in memory, over all keys."""
         return sum(len(one.configurations) for one in self._objects.values() if one is not None)
+
+    def bound_work(self) -> None:
+        """Give up on a key as soon as it becomes expensive. Call this before the first event."""
+        self._limit = BOUNDED_CONFIGURATIONS
+        self._credit_operations = BOUNDED_CREDIT_OPERATIONS
 
     def feed(self, event: Event) -> Violation | None:
         """Process the next event, and return a violation if it makes its key non-linearizable.
@@ -107,7 +115,7 @@ class Streaming:
         key = self._model.partition(operation)
         self._key[event.operation] = key
         if key not in self._objects:
-            self._objects[key] = _Object(self._model, self._limit)
+            self._objects[key] = _Object(self._model, self._limit, self._credit_operations)
         tracker = self._objects[key]
         if tracker is not None:
             tracker.invoke(operation)
@@ -129,9 +137,9 @@ class _LimitExceededError(Exception):
 class _Credit:
     """The remaining work for one key. It counts steps instead of time, so that runs are deterministic."""
 
-    def __init__(self, earning: int) -> None:
+    def __init__(self, earning: int, operations: int) -> None:
         self._earning = earning
-        self._left = self._capacity = MAX_CREDIT_OPERATIONS * earning
+        self._left = self._capacity = operations * earning
 
     def earn(self) -> None:
         self._left = min(self._capacity, self._left + self._earning)
@@ -190,7 +198,7 @@ class _Configuration(NamedTuple):
 class _Object:
     """The configurations of one object. The parameters `index` and `output` describe the operation that is ending."""
 
-    def __init__(self, model: Model, limit: int) -> None:
+    def __init__(self, model: Model, limit: int, credit_operations: int) -> None:
         self.model = model
         self.limit = limit
         self.open: dict[int, Operation] = {}
@@ -198,7 +206,7 @@ class _Object:
         """A representative operation for each kind in `lost`."""
         self.blind: dict[int, bool] = {}
         self.configurations = [_Configuration(model.initial, {}, {}, {})]
-        self.credit = _Credit(limit)
+        self.credit = _Credit(limit, credit_operations)
         self.now = 0  # The number of the current completion among all events, counted from 1.
 
     def invoke(self, operation: Operation) -> None:

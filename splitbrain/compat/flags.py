@@ -121,10 +121,16 @@ class CompatFlags(Struct, frozen=True):
     """Whether a report in a server's log, such as a recovered panic, is a crash."""
     inherits_shutdown: bool = True
     """Whether a group's stop signal and grace period default to those of its adapter."""
+    bounds_early_heal: bool = True
+    """Whether the live check of `heal_on_violation` soon leaves an expensive key to the final check."""
 
 
 _PLANNER_9: Final = CompatFlags(
-    scans_logs=False, inherits_shutdown=False, upgrades_gracefully=False, records_exits_at_once=False
+    scans_logs=False,
+    inherits_shutdown=False,
+    upgrades_gracefully=False,
+    records_exits_at_once=False,
+    bounds_early_heal=False,
 )
 _PLANNER_8: Final = replace(
     _PLANNER_9,

@@ -26,6 +26,7 @@ FLAGS = CompatFlags.__struct_fields__
 
 RUNS = {
     "avoids_dequeue_timeouts": "queue",
+    "bounds_early_heal": "early-heal",
     "clears_sync_flags": "service-kill",
     "compares_all_data": "pysyncobj",
     "confirms_responses": "http",

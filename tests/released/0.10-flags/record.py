@@ -55,6 +55,10 @@ RUNS = {
     "upgrade": test("stopping:system", 9, upgrade="/bin/sh:/bin/sh", **ONE_SECOND),
     "deploy": test("stopping:system", 9, faults="faults/deploy.json", time="3s", rate=3, operations=9),
     "surviving": test("surviving:system", 9, faults="faults/deploy.json", time="3s", rate=3, operations=9),
+    "leader": test("rejecting:system", 9, faults="faults/leader.json", clients=3, keys=1, **ONE_SECOND),
+    "early-heal": test(
+        "rejecting:system", 9, options={"flaw": "forgets"}, heal_on_violation=True, clients=1, keys=1, operations=60
+    ),
     "udp": test("servers:plain", 6, options={"behavior": "udp"}),
     "queue": test("servers:plain", 8, workload="queue"),
     "set": test("servers:plain", 4, workload="g_set", servers=2, clients=3),
@@ -72,6 +76,7 @@ SEARCHES = {
     "timed": "ping_pong --planner 5 --seeds 2 --faults none --time 2s --rate 100",
     "nodes-5": "raft --planner 5 --seeds 21 --servers 3 --faults partition",
     "nodes-6": "raft --planner 6 --seeds 23 --servers 3 --faults partition",
+    "nodes-9": "raft --planner 9 --seeds 30 --servers 3",
     "power-3": "servers:plain --planner 3 --seeds 1 --faults power --time 2s --date seeded",
     "power-7": "servers:plain --planner 7 --seeds 1 --faults power --time 2s --date seeded",
     "churn": "servers:shared --planner 5 --seeds 6 --faults partition --servers 3 --clients 3 "
