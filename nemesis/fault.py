@@ -237,7 +237,7 @@ def _convert_times(part: Fault | Trigger, names: tuple[str, ...], *, allows_shor
             force_setattr(part, name, length_of(name, value))
 
 
-class FaultLocation(msgspec.Struct, frozen=True, kw_only=True, gc=False):
+class FaultLocation(msgspec.Struct, frozen=True, kw_only=True, gc=False, omit_defaults=True):
     """The point in a server's execution at which a fault began (injection/point_kinds.py)."""
 
     server: str
@@ -248,6 +248,8 @@ class FaultLocation(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     """For example: after it created `log.7`, and before it wrote to `log.7`."""
     in_recovery: bool
     """Whether the server was starting."""
+    in_upgrade: bool = False
+    """Whether crash-point injection targeted the first start of a new version."""
 
 
 class Unit(msgspec.Struct, frozen=True, kw_only=True, gc=False):
@@ -269,6 +271,8 @@ class Unit(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     chosen: tuple[str, ...] = ()  # Unlike `nodes`, also set for link faults. Selectors such as `unit:3` use it.
     deposes: bool = False
     """Whether it is an outage that has hit a leader, so that roles will show the failover."""
+    unmatched: str = ""
+    """The selector that fell back to a random server, if one did."""
     amounts: tuple[int, ...] = ()
     operation: str = ""
     input: Value = None

@@ -36,6 +36,7 @@ def caveats_of(run: RunMetrics, verdicts: Sequence[Verdict]) -> tuple[Caveat, ..
             "incomplete-final-reads": unread_keys(run) or _failed_final_requests(run),
             UNREAD_SERVERS: unread_servers(run),
         }
+    texts["random-target"] = _random_targets(run)
     if run.system.lab and (parts := " and ".join(run.system.lab.unfinished)):
         texts["unfinished-lab"] = f"not tested: {parts}; once written, remove each from UNFINISHED in the declaration"
     if exchanges := run.finished.summary.exchanges:
@@ -101,11 +102,10 @@ def _no_failover(run: RunMetrics) -> str:
             f"to test a failover, make the command keep {leader} down for longer than the cluster takes to replace it"
         )
         return f"no failover was tested: {advice}"
-    if _lacks_roles(run) and counts.episodes:  # `episodes` counts the faults that had an effect.
-        advice = "define `role` in the adapter (`leads` in a service), or set `failover` to 0 if there is no leader"
-        if is_declared_store(run.system.database):
-            advice = "pass `status` and `leader` to the client, or `failover=0` to store() if there is no leader"
-        return f"no fault targeted a leader: {advice}"
+    # The other strategies need no leader, or guess it from the traffic.
+    has_random_faults = not test.schedule and not (test.plan and (test.plan.chooses_faults))
+    if has_random_faults and _lacks_roles(run) and counts.episodes:  # `episodes` counts the faults that had an effect.
+        return f"no fault targeted a leader: {_role_advice(run)}"
 
     # A failover is missed if faults hit a leader and none took over. `fault_model.failover` is the time that one takes:
     # 0 if the system has no failover, and None if the time is unknown.
@@ -127,6 +127,34 @@ def _no_failover(run: RunMetrics) -> str:
     return f"no failover was tested, although the leader was unavailable for up to {duration(longest)}: {advice}"
 
 
+def _random_targets(run: RunMetrics) -> str:
+    """Report the selectors that matched no server.
+
+    A generated fault may well begin during an election, so those count only if all faults on the leader missed it.
+    """
+    units = run.finished.summary.units
+    if not run.test.schedule:
+        units = tuple(unit for unit in units if unit.fault.on == "leader")
+        has_missed_all = all(unit.unmatched for unit in units) and not run.leader_faults
+        if not (has_missed_all and run.system.fault_model.foreign) or _lacks_roles(run):
+            return ""
+    misses = [
+        f"fault {unit.fault.unit} ({unit.fault.family}) hit a random server, because none matched `{unit.unmatched}`"
+        for unit in units
+        if unit.unmatched
+    ]
+    if not misses:
+        return ""
+    advice = "start it later, or name a server" if run.test.schedule else "try more seeds (--seeds 20)"
+    return f"{'; '.join(misses)}: {_role_advice(run) if _lacks_roles(run) else advice}"
+
+
+def _role_advice(run: RunMetrics) -> str:
+    if is_declared_store(run.system.database):
+        return "pass `status` and `leader` to the client, or `failover=0` to store() if there is no leader"
+    return "define `role` in the adapter (`leads` in a service), or set `failover` to 0 if there is no leader"
+
+
 def _failed_final_requests(run: RunMetrics) -> str:
     """Return the caveat for final requests that never succeeded, or ""."""
     final = run.final_operations
@@ -139,9 +167,9 @@ def _failed_final_requests(run: RunMetrics) -> str:
 
 
 def _lacks_roles(run: RunMetrics) -> bool:
-    """Whether the user's own adapter starts several servers, and does not say which of them leads."""
+    """Whether the user's own adapter starts several servers, and their leader was neither reported nor inferred."""
     test, system = run.test, run.system
     is_users_adapter = system.cluster is None and system.lab is None and not bundled(test.system)
-    if system.database is None or not is_users_adapter or test.schedule:
+    if system.database is None or not is_users_adapter or run.leaders.failovers is not None:
         return False
     return test.servers > 1 and system.fault_model.failover != 0 and not reports_roles(system.database)

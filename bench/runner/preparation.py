@@ -208,6 +208,13 @@ def _suite_length(test: Test, workload: Workload) -> int | None:
     return suite_length(alone, prepare)
 
 
+def _expects_roles(test: Test, system: System) -> bool:
+    database = system.database
+    if database is None:
+        return system.fault_model.leaders
+    return reports_roles(database) or (test.rules.infers_leader and database._rejects_as_follower)
+
+
 def _planner_parameters(
     test: Test, system: System, workload: Workload, deployment: Deployment, kind: RuntimeKind
 ) -> Parameters:
@@ -235,7 +242,7 @@ def _planner_parameters(
         groups=deployment.groups,
         messages=messages_of({**deployment.servers, "a client": deployment.client}),
         is_service=deployment.platform is not None,
-        reports_roles=system.fault_model.leaders if database is None else reports_roles(database),
+        reports_roles=_expects_roles(test, system),
         is_inspected=kind.inspect is not None,
         can_reset=database is not None and kind.capabilities(test).can_reset,
     )

@@ -31,21 +31,14 @@ def select(on: str, candidates: Sequence[str], cluster: ClusterState, random: Ra
     if on in counts:
         return random.sample(candidates, min(counts[on], len(candidates)))
     if on == "trigger":
-        return [name for name in candidates if name == cluster.trigger] or select("one", candidates, cluster, random)
+        return _qualified(on, candidates, cluster) or select("one", candidates, cluster, random)
     reference = reference_in(on)
-    if on == "primaries":
-        matches = [name for name in candidates if cluster.roles.get(name) in PRIMARY_ROLES]
-    elif reference.kind == "role":
-        matches = [name for name in candidates if cluster.roles.get(name) == reference.name]
-    elif reference.unit is not None:  # `unit:N` and `rest:N` match the targets of fault N, and `others:N` inverts that.
-        earlier_targets = cluster.hit.get(reference.unit, ())
-        matches = [name for name in candidates if (name in earlier_targets) != (reference.kind == "others")]
+    if (matches := _qualified(on, candidates, cluster)) is not None:
         if reference.kind == "rest":  # All of that fault's targets but one, preferably a follower.
             shuffled = random.sample(matches, len(matches))
             return sorted(shuffled, key=lambda name: cluster.roles.get(name) in PRIMARY_ROLES)[1:]
-    elif on in SUCCESSION_SELECTORS and on not in cluster.groups:  # A server's name wins.
-        matches = [name for name in candidates if name in _by_succession(on, cluster)]
-        matches = random.sample(matches, 1) if matches and on == "follower" else matches
+        if matches and on == "follower":
+            matches = random.sample(matches, 1)
     elif on == "group":
         group = random.choice(sorted({cluster.groups[name] for name in candidates if name in cluster.groups}) or [""])
         matches = [name for name in candidates if cluster.groups.get(name) == group]
@@ -59,6 +52,32 @@ def select_eligible(on: str, eligible: Sequence[str], cluster: ClusterState, ran
     if not eligible:
         return ()
     return tuple(sorted(name for name in select(on, eligible, cluster, random) if name in eligible))
+
+
+def is_fallback(on: str, targets: Sequence[str], cluster: ClusterState) -> bool:
+    """Return whether a selector chose these targets at random, because no server was known to qualify."""
+    qualified = _qualified(on, targets, cluster)
+    if qualified is None or not targets or len(cluster.groups) == 1:
+        return False
+    may_be_leader = on in SUCCESSION_SELECTORS and not cluster.leaders and not all(map(cluster.roles.get, targets))
+    return not qualified or may_be_leader
+
+
+def _qualified(on: str, candidates: Sequence[str], cluster: ClusterState) -> list[str] | None:
+    """Return the candidates that meet the selector's condition, or None if it has no condition."""
+    reference = reference_in(on)
+    if on == "trigger":
+        return [name for name in candidates if name == cluster.trigger]
+    if on == "primaries":
+        return [name for name in candidates if cluster.roles.get(name) in PRIMARY_ROLES]
+    if reference.kind == "role":
+        return [name for name in candidates if cluster.roles.get(name) == reference.name]
+    if reference.unit is not None:  # `unit:N` and `rest:N` match the targets of fault N, and `others:N` inverts that.
+        earlier_targets = cluster.hit.get(reference.unit, ())
+        return [name for name in candidates if (name in earlier_targets) != (reference.kind == "others")]
+    if on in SUCCESSION_SELECTORS and on not in cluster.groups:  # A server's name wins.
+        return [name for name in candidates if name in _by_succession(on, cluster)]
+    return None
 
 
 def _by_succession(on: str, cluster: ClusterState) -> Sequence[str]:

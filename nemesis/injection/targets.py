@@ -7,6 +7,7 @@ from msgspec.structs import replace
 from splitbrain.systems.system import FaultModel
 
 from ..cluster.state import PRIMARY_ROLES, ClusterState
+from ..cluster.target_selection import is_fallback
 from ..family import type_of
 from ..fault import Fault, Unit
 from ..faults.fault_type import Targeting
@@ -20,6 +21,8 @@ def resolve(
     All randomness comes from `random`, so equal arguments give equal results.
     """
     unit = type_of(fault.family).resolve(fault, Targeting(cluster, model, random, beyond_tolerance))
+    if selector := _unmatched_selector(unit, cluster):
+        unit = replace(unit, unmatched=selector)
     # An outage lasts until a failover, and then for `linger` more. Roles may show that failover if the system reports
     # leaders or consists of external programs (`foreign`).
     if fault.outage and (model.leaders or model.foreign):
@@ -29,3 +32,12 @@ def resolve(
             return replace(unit, fault=replace(unit.fault, lasts=min(fault.lasts, fault.linger), linger=0))
         return replace(unit, deposes=hits_leader)
     return unit
+
+
+def _unmatched_selector(unit: Unit, cluster: ClusterState) -> str:
+    first, *second = unit.fault.ends
+    if is_fallback(first, unit.chosen, cluster):
+        return first
+    if second and is_fallback(second[0], [receiver for _, receiver in unit.grudge], cluster):
+        return second[0]
+    return ""

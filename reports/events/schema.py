@@ -231,6 +231,8 @@ class Event(_Record, frozen=True, kw_only=True):
     """Other recorded data by label, such as `{"duration": "2 ms"}`."""
     approximate_time: bool = False
     """Whether the time comes from polling or from a log's timestamp."""
+    is_inferred: bool = False
+    """Whether a role comes from the server's responses to writes, instead of its own report."""
     position: int | None = None
     """The event's line in `messages.jsonl`, counted from 0."""
     key: KeyEventReason | None = None  # Set for a *key event*, one of the few that explain the failure.

@@ -11,13 +11,15 @@ MAX_EXCERPT_ENTRIES: Final = 700
 """The maximum number of entries in a traffic excerpt."""
 
 
-class RoleSpan(msgspec.Struct, frozen=True, gc=False):
+class RoleSpan(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
     """A server reported `role` from `start` to `end`. Leaders and primaries have the role `leader`."""
 
     server: str
     role: str
     start: int
     end: int
+    is_inferred: bool = False
+    """Whether the server's responses to writes showed the role instead."""
 
 
 class LogLine(msgspec.Struct, frozen=True, gc=False):

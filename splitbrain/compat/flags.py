@@ -121,6 +121,8 @@ class CompatFlags(Struct, frozen=True):
     """Whether a report in a server's log, such as a recovered panic, is a crash."""
     inherits_shutdown: bool = True
     """Whether a group's stop signal and grace period default to those of its adapter."""
+    infers_leader: bool = True
+    """Whether the responses of a declared store give its servers their roles."""
     bounds_early_heal: bool = True
     """Whether the live check of `heal_on_violation` soon leaves an expensive key to the final check."""
 
@@ -130,6 +132,7 @@ _PLANNER_9: Final = CompatFlags(
     inherits_shutdown=False,
     upgrades_gracefully=False,
     records_exits_at_once=False,
+    infers_leader=False,
     bounds_early_heal=False,
 )
 _PLANNER_8: Final = replace(

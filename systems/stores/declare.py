@@ -156,6 +156,7 @@ def store(
     if writes_to and writes_to not in (known := [*groups, *deploy(servers, None, groups).servers]):
         raise UsageError(f"store(): writes_to is {writes_to!r:.80}: choose from {', '.join(known)}")
     adapter._announces_roles = lab is not None and lab.reports_roles
+    adapter._rejects_as_follower = lab is None and isinstance(client, StoreProtocol) and client.not_leader != ()
     adapter.ports = (port,) if port else ()
     adapter.fail_on_log, adapter.ignore_in_log = fail_on_log, ignore_in_log
     adapter.unprivileged = unprivileged

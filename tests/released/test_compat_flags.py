@@ -43,6 +43,7 @@ RUNS = {
     "has_strict_http": "http",
     "hides_bytecode": "machine-2",
     "holds_first_writes": "machine-2",
+    "infers_leader": "leader",
     "inherits_every_stage": "app-7",
     "inherits_shutdown": "surviving",
     "keeps_losses_visible": "eventual",

@@ -71,7 +71,8 @@ class DatabaseSupervisor(Supervisor[Server]):
         self._recorder.role(name, "")
 
     def resume(self, name: str) -> None:
-        self._recorder.role(name, self.states[name].role)
+        server = self.states[name]
+        self._recorder.role(name, server.role, is_inferred=server.role_inferred_at is not None)
         super().resume(name)
 
     def restrict(self, name: str, fault: Fault, effect: Effect) -> None:

@@ -17,6 +17,7 @@ from ..processes.clients.mailbox import Mailbox
 from ..processes.networks.round_trips import RoundTrips
 from ..processes.recorder import Recorder
 from ..processes.timers import Timers
+from .inferred_roles import InferredRoles
 from .served_requests import ServedRequests
 from .server import Server
 
@@ -39,10 +40,12 @@ class Inbox:
         by_quorum: bool,
         mailbox: Mailbox[Posted],
         served: ServedRequests | None = None,
+        roles: InferredRoles | None = None,
     ) -> None:
         self.last_change = 0
         """When a server last changed its role or became ready, or an operation last failed."""
         self._served = served
+        self._roles = roles
         self.keys: set[str] = set()
         """The keys of all operations so far."""
         self._timers = timers
@@ -104,6 +107,9 @@ class Inbox:
             self.last_change = self._timers.now
         if self._served is not None:
             self._served.record_completion(op, is_ok=is_ok)
+        if self._roles is not None:
+            for changed in self._roles.update(op, event.exchanges, self._timers.now):
+                self._handle_server_change(changed)
         if self._by_quorum:
             server = self._recorder.server_of(op.operation)
             if server and op.f in READS and is_ok:

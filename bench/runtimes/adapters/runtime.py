@@ -19,6 +19,7 @@ from types import TracebackType
 from urllib.parse import quote
 
 from splitbrain.errors import BenchError, UsageError
+from splitbrain.nemesis.cluster.leader_inference import LeaderInference, is_leader
 from splitbrain.nemesis.cluster.primitives import FaultPrimitives, Requests
 from splitbrain.nemesis.injection.crash_point_selector import CrashPointSelector
 from splitbrain.nemesis.injection.injector import FaultInjector
@@ -66,6 +67,7 @@ from .diagnostics import ServerDiagnostics
 from .fault_primitives import DatabaseSupervisor, PacketLinks
 from .final_checks import FinalChecks
 from .inbox import Inbox
+from .inferred_roles import InferredRoles
 from .lab_hosts import LabHosts
 from .named_faults import requested_families
 from .restarts import Restarts
@@ -194,6 +196,8 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         """The threads that have only read since their last new connection."""
         self._last_fault_time = 0
         self._coverage_warnings: tuple[str, ...] = ()
+        self._infers_leader = test.rules.infers_leader and is_declared_store(database) and system.lab is None
+        inference = LeaderInference(self._contacts.values(), self._injector.effects.values())
         self._inbox = Inbox(
             timers,
             self._injector,
@@ -203,6 +207,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             by_quorum,
             backend.mailbox,
             self._served,
+            InferredRoles(inference, self._servers, self._recorder) if self._infers_leader else None,
         )
         self._lab = LabHosts(backend, self._servers.values(), self._assertions, self._events, self._inbox.post)
         self._beyond_tolerance = test.beyond_tolerance  # Whether faults may exceed what the system tolerates.
@@ -518,6 +523,8 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         backend = self._backend
         if "role" in self._injector.armed_events:  # A fault is waiting for a role change.
             return POLL_INTERVAL_SECONDS
+        if self._infers_leader and not self._injector.effects and not any(map(is_leader, self._servers.values())):
+            return POLL_INTERVAL_SECONDS  # The first fault follows the first election closely.
         # The interval is fixed in real time, in replays of earlier releases, and during startup.
         if backend.simulator is None or not backend.config.test.rules.polls_back_off or not self._clients:
             return backend.idle_poll_seconds

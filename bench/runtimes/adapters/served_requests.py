@@ -1,7 +1,7 @@
 """Tracks which servers receive the clients' reads and writes, if the backend can see their connections.
 
-Reads are tracked to warn about servers that were never read. Writes are tracked for crash-point injection, which infers
-the leader from them if the servers report no roles.
+Reads are tracked to warn about servers that were never read. Writes are tracked for crash-point injection, which
+guesses the leader from them if no server has a leading role.
 """
 
 from collections.abc import Callable, Iterable, Sequence

@@ -197,7 +197,10 @@ class CommandInjector:
             roles = self._observers.roles()
             stopped = {node for unit in self._active.values() for node in unit.nodes}
             up = frozenset(roles.keys() & self._groups.keys() - stopped)
-            state = ClusterState(groups=self._groups, clients=(), up=up, roles=roles, hit=self._targets_by_fault)
+            leaders = tuple(name for name in sorted(up) if roles[name] in PRIMARY_ROLES)
+            state = ClusterState(
+                groups=self._groups, clients=(), up=up, roles=roles, leaders=leaders, hit=self._targets_by_fault
+            )
             random = stream(self._test.seed, "nemesis", str(fault.unit))
             unit = resolve(fault, state, self._model, random, beyond_tolerance=self._test.beyond_tolerance)
             # A remark says how this cluster's command differs from the usual meaning of the fault.

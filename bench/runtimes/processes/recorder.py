@@ -8,7 +8,7 @@ from contextlib import suppress
 from datetime import UTC, datetime
 from itertools import islice, pairwise
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 
 from splitbrain.reports.model.server_record import LogLine, RoleSpan, ServerRecord
 from splitbrain.support.units import SECOND
@@ -27,6 +27,12 @@ _TIMESTAMP: Final = re.compile(
 )
 
 
+class _RoleChange(NamedTuple):
+    time: int
+    role: str
+    is_inferred: bool
+
+
 class Recorder:
     """Clients call `sent` and `timed`. Observers call `role`, each from its own thread.
 
@@ -42,7 +48,7 @@ class Recorder:
         self._deaths: Counter[str] = Counter()
         self._server_by_operation: dict[int, str] = {}
         self._clock = clock
-        self._role_changes: dict[str, list[tuple[int, str]]] = {}
+        self._role_changes: dict[str, list[_RoleChange]] = {}
         self._lock = threading.Lock()
 
     def sent(self, operation: int, server: str) -> None:
@@ -80,12 +86,20 @@ class Recorder:
         """The server of an operation; "" if it is not known."""
         return self._server_by_operation.get(operation, "")
 
-    def role(self, server: str, role: str) -> None:
+    def role(self, server: str, role: str, *, is_inferred: bool = False) -> None:
         """Record a server's current role; "" if it has none or does not respond."""
         with self._lock:
             changes = self._role_changes.setdefault(server, [])
-            if not changes or changes[-1][1] != role:
-                changes.append((self._clock.origin + self._clock.now, role))  # the origin moves when all are ready
+            if not changes or changes[-1].role != role:
+                time = self._clock.origin + self._clock.now  # The origin moves when all servers are ready.
+                changes.append(_RoleChange(time, role, is_inferred))
+
+    def withdraw_inferred_roles(self) -> dict[str, str]:
+        """Keep only the roles that servers have reported, and return the latest of each."""
+        with self._lock:
+            for changes in self._role_changes.values():
+                changes[:] = [change for change in changes if not change.is_inferred]
+            return {server: changes[-1].role for server, changes in self._role_changes.items() if changes}
 
     def record(self, logs: Mapping[str, Path | None], end: int, unconfirmed: Iterable[int] = ()) -> ServerRecord:
         """The record of a run that ended at `end`, for these servers and their log files."""
@@ -105,10 +119,11 @@ class Recorder:
         )
 
     def _spans(self, server: str, end: int) -> Iterator[RoleSpan]:
-        changes = [(min(max(0, at - self._clock.origin), end), role) for at, role in self._role_changes.get(server, ())]
-        for (start, role), (stop, _) in pairwise([*changes, (end, "")]):
-            if role and start < stop:
-                yield RoleSpan(server, role, start, stop)
+        changes = self._role_changes.get(server, ())
+        times = [min(max(0, change.time - self._clock.origin), end) for change in changes]
+        for change, (start, stop) in zip(changes, pairwise([*times, end]), strict=True):
+            if change.role and start < stop:
+                yield RoleSpan(server, change.role, start, stop, change.is_inferred)
 
 
 def lines_of(server: str, log: Iterable[str], began: float, end: int) -> Iterator[LogLine]:

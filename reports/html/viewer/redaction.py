@@ -134,6 +134,7 @@ def _event(event: Event, *, keeps_text: bool, is_key: bool) -> Event:
         files=tuple(map(_shared, event.files)),
         key=KeyEventReason("", ESSENTIAL) if is_key else None,
         approximate_time=event.approximate_time,
+        is_inferred=event.is_inferred,
     )
 
 

@@ -221,6 +221,7 @@ def _role_event(span: RoleSpan, previous: str, *, is_polled: bool) -> Event:
         role=span.role,
         previous_role=changed_from,
         approximate_time=is_polled,
+        is_inferred=span.is_inferred,
     )
 
 

@@ -1,6 +1,7 @@
 """A requested fault hits the servers that its selector names, or the run reports that it did not."""
 
 import pytest
+from msgspec.structs import replace
 
 from splitbrain import Fault, Trigger, run
 
@@ -36,6 +37,22 @@ def test_a_missed_fault_is_a_warning_and_a_caveat(fault, code):
     record = run("raft", faults=[FIRST, missed], time="2s").record
     (caveat,) = (each for each in record.caveats if each.code == code)
     assert caveat.text in record.warnings
+
+
+@pytest.mark.parametrize(
+    ("on", "at", "is_random"),
+    [
+        ("role:misspelled", "1s", True),
+        ("leader", "1ms", True),
+        ("s1,s2 > leader", "1ms", True),
+        ("leader", "1s", False),
+    ],
+)
+def test_a_selector_that_matches_no_server_is_a_caveat(on, at, is_random):
+    delay = Fault(family="messages.delay", on=on, at=at, lasts="1s", rate=1, delay="5ms")
+    record = run("raft", faults=[replace(FIRST, lasts="10ms"), replace(delay, unit=1)], time="2s").record
+    assert record.grade == "valid"
+    assert ("random-target" in {caveat.code for caveat in record.caveats}) == is_random
 
 
 @pytest.mark.slow

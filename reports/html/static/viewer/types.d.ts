@@ -59,6 +59,7 @@ export type TraceEvent = {
   errors?: string[];
   details?: Record<string, string>;
   approximate_time?: boolean;
+  is_inferred?: boolean;
   key?: { reason: string; rank: number };
   isMain: boolean;
   index: number;

@@ -1,0 +1,51 @@
+"""Gives the servers of a declared store the roles that their responses show (nemesis/cluster/leader_inference.py)."""
+
+from collections.abc import Mapping, Sequence
+
+from splitbrain.histories.event import Invocation
+from splitbrain.nemesis.cluster.leader_inference import LeaderInference, Write
+from splitbrain.systems.stores.exchange import Exchange
+
+from ..processes.recorder import Recorder
+from .server import Server
+
+
+class InferredRoles:
+    def __init__(self, inference: LeaderInference, servers: Mapping[str, Server], recorder: Recorder) -> None:
+        self._inference = inference
+        self._servers = servers
+        self._recorder = recorder
+
+    def update(self, op: Invocation, exchanges: Sequence[Exchange], now: int) -> list[Server]:
+        """Apply the responses of a completed operation, and return the servers whose role has changed."""
+        writes = [exchange for exchange in exchanges if exchange.kind != "read"]
+        if not writes or self._inference.has_several_writers:
+            return []
+        rejected_by = [exchange.server for exchange in writes if exchange.meaning == "not_leader"]
+        acknowledged_by = writes[-1].server if writes[-1].meaning == "ok" else ""
+        roles = self._inference.roles_after(Write(op.key, op.time, now, rejected_by, acknowledged_by))
+        if self._inference.has_several_writers:
+            return self._withdraw()
+
+        changed = []
+        for name, role in roles.items():
+            server = self._servers[name]
+            # A rejection is seen only when its operation ends, which can be a whole timeout later.
+            is_outdated = role == "follower" and op.time < (server.role_inferred_at or 0)
+            if is_outdated or not server.up or server.blocked:
+                continue
+            server.role_inferred_at = now if role == "leader" else op.time
+            if role != server.role:
+                server.role = role
+                self._recorder.role(name, role, is_inferred=True)
+                changed.append(server)
+        return changed
+
+    def _withdraw(self) -> list[Server]:
+        """Return to the roles that the servers have reported themselves, if any."""
+        reported_roles = self._recorder.withdraw_inferred_roles()
+        changed = [server for server in self._servers.values() if server.role_inferred_at is not None]
+        for server in changed:
+            server.role = reported_roles.get(server.name, "")
+            server.role_inferred_at = None
+        return changed

@@ -1,0 +1,108 @@
+"""Infers the leader of external servers from their responses to writes. This needs no extra request.
+
+    c0 writes x:  n1 not_leader, n2 ok
+    c2 writes y:  n3 not_leader, n2 ok     n2 leads, because all others rejected writes that it acknowledged
+    n2 is isolated
+    c0 writes x:  n1 ok                    n1 leads. Like a polled role, that of n2 stays until n2 rejects a write.
+
+A store whose servers forward writes, or whose shards have different leaders, has *several writers*, and gets no roles.
+"""
+
+from collections import deque
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass, field
+
+from splitbrain.histories.operation import Value
+
+from ..fault import Effect
+from .primitives import ServerState
+from .state import PRIMARY_ROLES
+
+
+def is_leader(server: ServerState) -> bool:
+    """Whether the server has a leading role, reported or inferred."""
+    return server.up and server.believes() in PRIMARY_ROLES
+
+
+def likely_leader(servers: Mapping[str, ServerState], candidates: Iterable[str], guess: str = "") -> str:
+    """Return a candidate with a leading role. If none or several have one, prefer the `guess`, and then the first."""
+    return max(candidates, key=lambda name: (is_leader(servers[name]), name == guess))
+
+
+@dataclass(frozen=True)
+class Write:
+    """One operation, which may have tried several servers. `acknowledged_by` is "" if none accepted it."""
+
+    key: Value
+    invoked: int
+    completed: int
+    rejected_by: Collection[str]
+    acknowledged_by: str
+
+
+class LeaderInference:
+    """`contacts` are the servers at which clients begin, and `effects` is a live view of the faults so far."""
+
+    def __init__(self, contacts: Iterable[str], effects: Collection[Effect]) -> None:
+        self.has_several_writers = False
+        """Once it is set, all roles inferred so far are void."""
+        self._contacts = {*contacts}
+        self._effects = effects
+        self._has_leader = False
+        self._streaks: deque[_Streak] = deque(maxlen=3)
+
+    def roles_after(self, write: Write) -> dict[str, str]:
+        """Return the roles that a completed write shows."""
+        self._record(write)
+        if self.has_several_writers or not self._streaks:
+            return {}
+        streak = self._streaks[-1]
+        followers = write.rejected_by
+        if not self._has_leader:
+            if not streak.followers or self._contacts - streak.followers - {streak.server}:
+                return {}
+            self._has_leader = True
+            followers = sorted(streak.followers)
+        roles = dict.fromkeys(followers, "follower")
+        return roles | {streak.server: "leader"} if write.acknowledged_by == streak.server else roles
+
+    def _record(self, write: Write) -> None:
+        streaks, server = self._streaks, write.acknowledged_by
+        for streak in streaks:
+            streak.has_rejected |= streak.server in write.rejected_by
+        if not server:
+            return
+        if streaks and server != streaks[-1].server:
+            self.has_several_writers |= not self._effects  # No fault explains the second writer.
+            if write.invoked < streaks[-1].since:  # This may be a former leader's late response.
+                return
+        is_new_streak = not streaks or server != streaks[-1].server
+        if is_new_streak:
+            streaks.append(_Streak(server, since=write.completed))
+        streaks[-1].keys.add(write.key)
+        streaks[-1].followers.update(write.rejected_by)
+        streaks[-1].last_invoked = write.invoked
+        if is_new_streak and len(streaks) == streaks.maxlen:
+            self.has_several_writers |= self._take_turns(*streaks)
+
+    def _take_turns(self, first: "_Streak", second: "_Streak", third: "_Streak") -> bool:
+        """Whether writes went to one server, to another and back, which neither failovers nor a split brain explain."""
+        fault_changes = (effect.stopped or effect.started or 0 for effect in self._effects)
+        if first.server != third.server or max(fault_changes, default=0) > first.last_invoked:
+            return False
+        if first.has_rejected:  # Each server accepts only the keys of its own shards.
+            return second.keys.isdisjoint(third.keys) and third.keys <= first.keys
+        return all(effect.stopped is not None for effect in self._effects)
+
+
+@dataclass
+class _Streak:
+    """Consecutive writes that one server acknowledged. Its `followers` rejected one of them first."""
+
+    server: str
+    since: int
+    last_invoked: int = 0
+    keys: set[Value] = field(default_factory=set)
+    followers: set[str] = field(default_factory=set)
+    has_rejected: bool = False
+    """Whether the server has rejected any write since the streak began."""
