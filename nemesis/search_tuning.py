@@ -1,7 +1,7 @@
 """The search's probabilities and limits, each with its reason. Times are nanoseconds.
 
-A search mixes five types of runs: random faults (`drawn`), crash-point injection (`aimed`), quorum churn (`walk`),
-thread suspension (`stall`) and dense walks (`dense`), whose own probabilities are in bench/dense/themes.py.
+bench/search/rotation.py has the order and the shares of the runs, and bench/dense/themes.py the probabilities of dense
+walks.
 
 A churn run consists of *steps* (`Scene`), in each of which one server leaves and another returns. A *stranded* write is
 sent to a server that is cut off. A *move* drives servers towards rare crash points.
@@ -20,8 +20,6 @@ from .scene import DepartureFault, Ending, MessageFault, Restarted, Rule
 
 # Dividing the work (bench/search/scheduler.py)
 
-SHARES: Final = {"aimed": 1, "drawn": 1, "walk": 2, "dense": 24, "stall": 1.5}
-"""The relative work per run type. Most storage bugs show in the first few runs; an election bug takes 100 steps."""
 NO_NEW_SITES_COST: Final = 3
 """The cost factor of a crash-point run with few new points. Retrying a point finds much less than the first try."""
 UNTRIED_SITE_RUNS: Final = 6
@@ -32,6 +30,8 @@ MAX_RUNS_WITHOUT_SITES: Final = 2
 """Crash-point injection stops if this many runs have changed no file."""
 WORK_OF_START, WORK_OF_SECOND = 25, 4
 """The cost of a server start and of one virtual second, in operations. It fits servers written in C and Go."""
+WORK_OF_LARGE_VALUE: Final = 6
+"""The cost of an operation in a run for which the search has chosen large values."""
 WORK_OF_STEP: Final = 4
 """The cost of one step of a dense walk."""
 OVERLAP, MIN_OVERLAP = 4, 2
@@ -48,11 +48,6 @@ MAX_SCENES: Final = 70
 """A longer churn run would save few server starts, and make each rerun of a failure more expensive."""
 CHURN_KEYS: Final = 16
 """The number of keys in a churn run. A step writes three, so a key is not reused before an absent server returns."""
-MORE_SERVERS: Final = 5
-SMALL_CHURN_RUNS, LARGE_CHURN_EVERY = 5, 3
-"""After SMALL_CHURN_RUNS churn runs, one in LARGE_CHURN_EVERY has MORE_SERVERS. Some bugs need two absent servers, but
-most take longer to find in a larger cluster.
-"""
 
 # Planning a crash-point run (bench/search/crash_points/planning.py, coverage_table.py)
 
@@ -60,13 +55,16 @@ MAX_CRASH_POINT_FAULTS: Final = 16
 """The maximum crash-point faults per run. More would save server starts, but delay the verdict and localization."""
 MAX_SHUTDOWN_FAULTS: Final = 4
 """The additional crash-point faults for the graceful restarts at the end of a run."""
-SMALL_RUNS, LARGE_RUNS = 2, 1 / 2
-"""After this many runs, this share uses large values. They cost more, but reach compactions and file rotation."""
+MAX_UPGRADE_FAULTS: Final = 16
+"""The additional crash-point faults for the first starts of a new version."""
 MOVE_ORDER: Final[tuple[Move, ...]] = ("admin", "depose", "idle", "burst", "restart", "lag", "blackout", "depend")
 FINAL_MOVE: Final = "deploy"
 """It runs once, after all others, because a graceful shutdown syncs the files that they should find unsynced."""
 EXPENSIVE_MOVES: Final = ("blackout", "depend")
 """The expensive moves that reveal few new crash points. The first run of a search usually skips them."""
+BRIEF_MOVES: Final = ("restart", "blackout")
+BRIEF_FAULTS: Final = 2
+"""The moves and crash-point faults of the first run with large values. A full one can cost as much as ten others."""
 MAY_REST: Final = ("partition", "power", "admin")
 RESTING_RUNS: Final = 3
 """If a move with one of these fault types causes a failure without a crash point, this many runs skip the type.
@@ -127,13 +125,13 @@ FLOOD: Final = 60
 """The probability that a full step has FLOOD writes, after which the absent server may need a snapshot."""
 STRANDED: Final = (0, 3, 16)
 """The maximum number of stranded writes. The server must discard them later, and they may outnumber new entries."""
+DIVERGING_WRITES, DIVERGING_STRANDED = (2, 2, 10), (3, 16)
+"""WRITES and STRANDED in a run whose logs should diverge. Many acknowledged writes would overwrite a stale suffix."""
 KEEPS_KEY: Final = 1 / 5
 """The share of styles that write only one key. That exposes a write that is applied twice, but hides other bugs."""
 
 # Churn runs of external programs that wait for elections and commits (bench/search/churn/planning.py)
 
-FIRST_TRIGGERED, TRIGGERED_EVERY = 3, 2
-"""From this churn run on, one in this many has such triggers. Earlier runs find the bugs that need fewer steps."""
 TRIGGERED_TIMEOUT: Final = 5
 """The factor for the clients' timeout. A stranded write can be acknowledged only two elections later."""
 ELECTION_ROUNDS: Final = (1, 2)
@@ -164,19 +162,14 @@ LAB_RESTARTED: Final[dict[Restarted, int]] = {"survivor": 1, "all": 3}
 
 # Churn runs of nodes and services (bench/search/churn/node_planning.py, sizes.py)
 
-RANDOM_RUNS_FIRST: Final = 20
-"""A search starts with this many random-fault runs. They find shallow bugs, and a seed alone reproduces them."""
 NODE_CHURN_EVERY: Final = 8
-"""After those, at most one run in this many is a churn run, because it costs as much as many random-fault runs."""
+"""At most one run in this many is a churn run, because it costs as much as many random-fault runs."""
 DENSE_EVERY: Final = 4
 """If the search has dense walks, they share one run in this many with quorum churn."""
-DENSE_SERVERS: Final = (3, 5, 3, 3, 5, 3, 4)
-"""The cluster sizes of dense walks, in rotation. Most bugs show several times as often with three servers."""
 FIRST_RESIZED, RESIZED_EVERY = 22, 4
-"""From this run on, one in this many has random faults and MORE_SERVERS."""
-NODE_SERVERS: Final = (3, 5, 3, 4)
+"""From this run on, one in this many has random faults and more servers."""
 NODE_KEYS, NODE_CLIENTS = 32, 10
-"""The cluster sizes used in rotation, and the numbers of keys and clients. A stranded write occupies one of each."""
+"""The numbers of keys and clients. A stranded write occupies one of each."""
 NODE_STEPS_PER_STYLE: Final = 15
 PLAIN_STYLES: Final = 0.6
 """The number of consecutive steps in one style, and the share of styles in which only leaders leave, by partitions."""
@@ -197,14 +190,22 @@ RULE_FAMILIES: Final[dict[Rule, str]] = {"restart": "kill", "redeliver": "old-me
 REPLY_CLASSES: Final = (0, 0, 0, 1, 2, 3)
 """The reply class of a rule. The first replies of a run are usually votes or promises."""
 
-# Variations of a search of nodes and services (bench/search/churn/variations.py, workload_choice.py)
+# Variations of a search of nodes and services (bench/search/churn/variations.py)
 
 SPLITS, QUORUM_LOSSES, INTERRUPTED_WRITES = (0, 0.5, 0.9), (0, 0, 0.3), (0, 1)
 """The probabilities of these variations in a step. Each style picks one."""
 MESSAGE_FAULT_SHARES: Final = (0, 0.5, 0.5)
 """The probability of each message fault. Each run picks one."""
-WORKLOADS: Final = ("register", "kv", "kv")
-"""The workloads that runs take in turn. Their number is coprime to the periods above, so every strategy gets each."""
+
+# Hot-key runs (bench/search/hot_key.py)
+
+HOT_OPERATIONS: Final = 300
+HOT_DELAY_NS, HOT_TIMEOUT_SHARE = 40 * MILLISECOND, 1 / 10
+"""The longest delay of a message, and its limit relative to the clients' timeout. Several reads must fit into it."""
+HOT_DELAY_RATE, HOT_LOSS_RATE = 0.3, 0.05
+"""Most messages stay fast, so that reads can overtake a write."""
+HOT_PACKET_LOSS_RATE: Final = 0.15
+"""It is higher, because only a loss makes a single packet much later than the others."""
 
 # Thread suspension (bench/search/suspension/planning.py, suspension/localization.py)
 
@@ -332,6 +333,8 @@ TIME_SKIP_NS: Final = 30 * 3600 * SECOND
 """The length of a time skip: more than a day, so that daily timers expire too."""
 BURST_OPERATIONS: Final = 100
 """The number of successful operations in a burst. With large values, they fill a file of most servers."""
+OPERATIONS_BEFORE_UPGRADE: Final = 40
+"""The successful operations with which the old version fills its files."""
 RUSH_REQUESTS: Final = (6, 24)
 """The range for the number of unpaced requests that overlap a deploy or an operation. More would hide a lost write."""
 
@@ -374,6 +377,11 @@ AFTER_LAST_STALL_NS: Final = SECOND
 """How long requests continue after the last stall, to expose its damage."""
 MAX_REQUESTS_WITHOUT_POINTS: Final = 30
 """A server that serves this many requests without reaching a stall point is assumed to be single-threaded."""
+
+# Executing a hot-key run (bench/runner/requests/hot_key.py)
+
+HOT_INTERVAL_NS: Final = 2 * MILLISECOND
+"""The mean time between two requests."""
 
 # The reads after a fault (bench/runner/requests/key_guard.py)
 

@@ -20,7 +20,7 @@ MAX_VALUE: Final = 2**63 - 1
 class Knob:
     """An integer setting, and the range in which the system must work: `Knob(default=1000, low=1, high=1000)`.
 
-    Searches and campaigns draw it log-uniformly in two of three runs. `-o NAME=VALUE` sets it for all runs.
+    Searches and campaigns vary it in most runs, and favor low values. `-o NAME=VALUE` sets it for all runs.
 
     Args:
         default: The value in all other runs.

@@ -21,6 +21,7 @@ from ..definition.dates import SEEDED
 from ..definition.input_files import current_hashes
 from ..runtimes.provenance import changed_files
 from ..runtimes.registry import runtime_kind_for
+from ..search.disabled_strategies import disabled_strategy_notes
 from ..storage.campaign_directories import campaigns, loaded_campaigns, result_size
 from ..storage.file_names import FAILURE_DB, PAGE
 from ..storage.lookup import main_example
@@ -130,7 +131,7 @@ def run_campaign(settings: CampaignSettings, console: CampaignConsole) -> Campai
         saver = ExampleSaver(directory, plan, tally, example_count, settings.shrink_seconds, concurrency)
         session = CampaignSession(campaign_run, store, saver, search, settings.max_failures, early, console)
         console.announce(session.plan_line(_describe_executor(settings.cluster, concurrency)))
-        for note in _machine_notes(plan):
+        for note in (*_machine_notes(plan), *_search_notes(plan)):
             console.announce(f"note: {note}")
         with executor, session.showing_progress():
             interrupted = session.run(executor)
@@ -221,6 +222,10 @@ def _describe_executor(cluster: str | None, concurrency: int) -> str:
 
 def _machine_notes(plan: CampaignPlan) -> list[str]:
     return sorted({runtime_kind_for(job.test).machine_note() for job in plan.tests} - {""})
+
+
+def _search_notes(plan: CampaignPlan) -> list[str]:
+    return sorted({note for job in plan.tests for note in disabled_strategy_notes(job.test)})
 
 
 def _update_bundle(runs_dir: Path, bundler: Bundler, inputs: dict[str, str], console: CampaignConsole) -> None:

@@ -103,7 +103,7 @@ def _no_failover(run: RunMetrics) -> str:
         )
         return f"no failover was tested: {advice}"
     # The other strategies need no leader, or guess it from the traffic.
-    has_random_faults = not test.schedule and not (test.plan and (test.plan.chooses_faults))
+    has_random_faults = not test.schedule and not (test.plan and (test.plan.chooses_faults or test.plan.hot_operations))
     if has_random_faults and _lacks_roles(run) and counts.episodes:  # `episodes` counts the faults that had an effect.
         return f"no fault targeted a leader: {_role_advice(run)}"
 

@@ -21,6 +21,7 @@ from ..definition.test import Test
 from ..exit_codes import BAD_INPUT, VALID, worst
 from ..run import RunResult
 from ..runner.replay_command import duration
+from ..search.disabled_strategies import disabled_strategy_notes
 from ..verdict_guard import VerdictGuard
 from .campaign_json import tally_document
 from .commands import preserve_failure_exit
@@ -70,6 +71,9 @@ def run_many(job: Job, series: Series, seed_note: str) -> RunResult | None:
     extent = f" for {duration(series.time_limit)}," if series.time_limit else f", {series.seeds}"
     noun = "seed" if series.seeds == 1 else "seeds"
     announce(f"running {name}{extent} {noun} starting at {job.test.seed}{seed_note}")
+    if series.until_failure:
+        for note in disabled_strategy_notes(job.test):
+            announce(f"note: {note}")
     search = None
     guard = VerdictGuard("the search", lambda: series.tally.failures)
     with reporter(name) as progress, guard, suppress(KeyboardInterrupt):

@@ -115,9 +115,9 @@ class Series:
             link_latest(self.runs, Path(row.directory))
         if self._announced is None or (is_certain(row) and not is_certain(self._announced)):
             self._announced = row
-            # Reruns will look for the cause, except after random faults ("drawn") and dense walks.
+            # Reruns will look for the cause, unless the failure goes straight to the shrinker.
             will_rerun = (
-                is_certain(row) and isinstance(row.effort, SearchCost) and row.effort.kind not in ("drawn", "dense")
+                is_certain(row) and isinstance(row.effort, SearchCost) and row.effort.kind in ("aimed", "walk", "stall")
             )
             is_brief = is_certain(row) and not self._verbose
             notice = failure_notice(row.seed_label, row.found_by) if is_brief else early_sentence(row)

@@ -21,6 +21,7 @@ from splitbrain.nemesis.injection.thread_suspender import ThreadSuspender, plann
 from splitbrain.nemesis.pacing import FaultPacer
 from splitbrain.nemesis.plan import Plan
 from splitbrain.nemesis.planning.outages import OUTAGE_LIMIT_FACTOR
+from splitbrain.nemesis.search_tuning import HOT_INTERVAL_NS
 from splitbrain.systems.random_streams import stream
 from splitbrain.systems.system import System
 
@@ -38,6 +39,7 @@ from .former_triggers import with_former_triggers
 from .plan_kind import plan_kind
 from .prepared_run import deploy
 from .requests.backoff import Backoff
+from .requests.hot_key import HotKeyRequests
 from .requests.key_guard import FreeKeys, GuardReads, KeyGuard
 from .requests.pending_reads import PendingReads
 from .requests.read_only import OnlyReads, reads_of
@@ -78,7 +80,20 @@ def build_fault_phase(
         controller = _scenario_controller(test, system, workload, calls, plan)
         return FaultPhase(plan, controller, PlanClock(outages, None)), Limit(test.operations, controller)
 
-    # Case 3: the faults follow the schedule, and the clients follow the workload.
+    # Case 3: a hot key. An upgrade takes an unknown time, so requests are counted from the start of the last fault.
+    if plan.hot_operations:
+        phase = FaultPhase(plan, outages, PlanClock(outages, None), observers)
+        random = stream(test.seed, "workload", "pace")
+        hot_key = HotKeyRequests(
+            reads_of(workload, calls),
+            plain_writes(calls),
+            random,
+            plan.hot_operations,
+            lambda: len(phase.units) == len(plan.faults),
+        )
+        return phase, TimeLimit(outline.time, Backoff(Stagger(HOT_INTERVAL_NS, random, hot_key)))
+
+    # Case 4: the faults follow the schedule, and the clients follow the workload.
     requests = calls.faults
     last_outage_with_writes = outline.writes_until
     if last_outage_with_writes and (reads := reads_of(workload, calls)):

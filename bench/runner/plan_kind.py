@@ -1,7 +1,7 @@
 """The interface through which the runner executes each search strategy's plan, and the table of implementations.
 
-The stored strategy names are "aimed" (crash-point injection), "walk" (quorum churn), "stall" (thread suspension) and
-"drawn" (random faults).
+The stored strategy names are "aimed" (crash-point injection), "walk" (quorum churn), "stall" (thread suspension),
+"hot" (a hot key) and "drawn" (random faults).
 """
 
 from collections.abc import Mapping, Sequence
@@ -34,6 +34,7 @@ PLAN_KINDS: Final[dict[RunKind, Entry]] = {
     "aimed": Entry("aim", "splitbrain.bench.runner.crash_point_plan:CrashPointPlan"),
     "walk": Entry("walk", "splitbrain.bench.runner.churn_plan:ChurnPlan"),
     "stall": Entry("stalls", "splitbrain.bench.runner.suspension_plan:StallPlan"),
+    "hot": Entry("hot_operations", "splitbrain.bench.runner.hot_key_plan:HotKeyPlan"),
 }
 """The classes are loaded late, because a run with random faults needs none."""
 

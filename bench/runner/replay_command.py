@@ -228,6 +228,8 @@ def parameter_rows(test: Test, servers: int) -> tuple[tuple[str, str], ...]:
 def _describe_workload(test: Test) -> str:
     clients = pluralize(test.clients, "client")
     keys = pluralize(test.keys, "key")
+    if test.plan is not None and test.plan.hot_operations:
+        return f"{test.workload}, {clients}, {pluralize(test.plan.hot_operations, 'operation')} on a hot key"
     if test.plan is not None and test.plan.chooses_faults:
         return f"{test.workload}, {clients} on {keys}"
     return f"{test.workload}, {clients}, {_describe_load(test)} on {keys}"

@@ -11,6 +11,7 @@ from splitbrain.nemesis import search_tuning
 from splitbrain.nemesis.family import KILLS
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.search_cost import RunKind
+from splitbrain.reports.model.reason_codes import LARGE_VALUES
 from splitbrain.support.units import SECOND
 
 from ..run import RunResult
@@ -22,18 +23,25 @@ def work_of(result: RunResult) -> int:
     record, servers = result.record, result.test.servers
     starts = servers + sum(len(effect.targets) for effect in record.effects if effect.family in KILLS)
     server_seconds = servers * (record.ended_at - record.started_at) // SECOND
-    return len(result.history) + search_tuning.WORK_OF_START * starts + search_tuning.WORK_OF_SECOND * server_seconds
+    is_enlarged = LARGE_VALUES in result.test.chosen and result.test.rules.rotates_search
+    operations = len(result.history) * (search_tuning.WORK_OF_LARGE_VALUE if is_enlarged else 1)
+    return operations + search_tuning.WORK_OF_START * starts + search_tuning.WORK_OF_SECOND * server_seconds
 
 
 class WorkLedger:
     """Tracks the work of each strategy. Runs that are unlikely to find anything new are charged extra.
 
-    Strategies have their stored names: `aimed` (crash points), `drawn` (random faults), `walk` (quorum churn) and
-    `stall` (thread suspension).
+    With `charges_replacements`, a run with random faults that replaces an unsuitable strategy counts as their work.
     """
 
     def __init__(
-        self, shares: Mapping[RunKind, float], tried: Collection[str], stalls: CoverageTable, *, is_application: bool
+        self,
+        shares: Mapping[RunKind, float],
+        tried: Collection[str],
+        stalls: CoverageTable,
+        *,
+        is_application: bool,
+        charges_replacements: bool,
     ) -> None:
         self.stalls = stalls  # the suspension points tried so far
         self.runs: Counter[RunKind] = Counter()
@@ -41,6 +49,8 @@ class WorkLedger:
         """The strategies and sizes that do not suit the system."""
         self.churn_failures: set[str] = set()  # the keys of the failures that need no further localization
         self.kinds = tuple(shares)
+        self.has_replacement = False
+        self._charges_replacements = charges_replacements
         self._shares = shares
         self._tried_sites = {*tried}
         self._point_weight = search_tuning.APPLICATION_CRASH_POINT_COST if is_application else 1
@@ -61,7 +71,9 @@ class WorkLedger:
         if kind == "aimed":
             self._is_exhausted = self._has_few_sites_left(coverage)
         penalty = search_tuning.NO_NEW_SITES_COST if kind == "aimed" and self._is_exhausted else 1
-        self._work[kind] += work * penalty
+        is_replacement = self._charges_replacements and kind in coverage.avoided
+        self.has_replacement |= is_replacement
+        self._work["drawn" if is_replacement else kind] += work * penalty
         self._tried_sites.update(coverage.tried)
         self.add_stalls(coverage)
         if kind == "walk" and coverage.unplaced:  # `unplaced` is the key of the run's failure.

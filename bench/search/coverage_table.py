@@ -14,7 +14,7 @@ import msgspec
 
 from splitbrain.errors import RunDirectoryError
 from splitbrain.nemesis.cluster.suspension_points import STALL
-from splitbrain.nemesis.injection.point_kinds import kind_of
+from splitbrain.nemesis.injection.point_kinds import coverage_key, kind_of
 from splitbrain.nemesis.search_tuning import MAY_REST, RESTING_RUNS
 from splitbrain.reports.formatting.text import pluralize, variant
 from splitbrain.reports.metrics.crash_points import RunCoverage
@@ -84,7 +84,8 @@ def write_tables(runs: Path, tables: Mapping[str, CoverageTable]) -> None:
     path = runs / SITES
     stored = _read(path)
     for key, table in tables.items():
-        stored.tried[key] = {site: tries for site, tries in table.tried.items() if site not in table.failing}
+        failing = table.failing | {coverage_key(site, in_upgrade=True) for site in table.failing}
+        stored.tried[key] = {site: tries for site, tries in table.tried.items() if site not in failing}
     with wrap_os_errors(path):
         runs.mkdir(parents=True, exist_ok=True)
         output_file.write(path, [msgspec.json.format(msgspec.json.encode(stored, order="deterministic")), b"\n"])

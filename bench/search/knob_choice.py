@@ -1,9 +1,16 @@
 """Chooses the values of a system's knobs for the runs of a search.
 
-The choice depends only on the run's seed, so it is independent of the rotation of strategies and workloads.
+A run's variant (rotation.py) names one of these rules, and its seed determines the values:
+
+    any       every third seed has the defaults, and the others draw from the whole range
+    default   no knob changes
+    low       all knobs are low, because a short run reaches no higher threshold
+    odd low   only the first, third and so on, because one low knob can hide the bugs of another
+    even low  only the others. For example, small batches matter only while no snapshot has replaced the log.
 """
 
 from collections.abc import Collection, Iterable, Mapping
+from math import ceil
 from random import Random
 from typing import Final
 
@@ -15,9 +22,12 @@ from splitbrain.systems.random_streams import stream
 
 from ..definition.test import Test
 from ..runner.preparation import resolve
+from .rotation import KnobRule
 
 SEEDS_PER_PHASE: Final = 9
 """The position of the default runs shifts after this many seeds, because workloads also rotate in threes."""
+LOW_PART: Final = 1 / 3
+"""The part of a knob's logarithmic range that counts as low: 1 to 10 of 1 to 1000."""
 
 
 def open_knobs(test: Test) -> dict[str, Knob]:
@@ -27,12 +37,16 @@ def open_knobs(test: Test) -> dict[str, Knob]:
     return {name: knob for name, knob in resolve(test)[0].knobs.items() if name not in dict(test.options)}
 
 
-def draw_knobs(knobs: Mapping[str, Knob], seed: int) -> dict[str, int]:
+def draw_knobs(knobs: Mapping[str, Knob], seed: int, rule: KnobRule = "any") -> dict[str, int]:
     """Return the values of a run that differ from the defaults."""
-    if not knobs or _uses_defaults(seed):
+    if not knobs or rule == "default" or (rule == "any" and _uses_defaults(seed)):
         return {}
+    names = [*knobs]
+    if rule in ("odd low", "even low"):
+        names = names[::2] if rule == "odd low" else names[1::2]
+    part = 1 if rule == "any" else LOW_PART
     # Each knob has its own stream, so that setting or adding one does not change the others.
-    values = {name: _draw(knob, stream(seed, "knobs", name)) for name, knob in knobs.items()}
+    values = {name: _draw(knobs[name], stream(seed, "knobs", name), part) for name in names}
     return {name: value for name, value in values.items() if value != knobs[name].default}
 
 
@@ -60,9 +74,11 @@ def _uses_defaults(seed: int) -> bool:
     return (seed + seed // SEEDS_PER_PHASE) % 3 == 0
 
 
-def _draw(knob: Knob, random: Random) -> int:
+def _draw(knob: Knob, random: Random, part: float) -> int:
     shift = 1 if knob.low == 0 else 0  # 0 has no logarithm.
     start, stop = knob.low + shift, knob.high + shift + 1
+    if part < 1:
+        stop = ceil(start * (stop / start) ** part)
     return _clamp(knob, int(log_uniform(random, start, stop)) - shift)
 
 

@@ -17,6 +17,7 @@ from .suspension.planning import with_background_stalls
 
 
 class RandomFaults(SearchStrategy):
+    label = "random faults"
     search_run = ResizedRun
 
     def applies(self, test: Test) -> bool:
@@ -24,7 +25,7 @@ class RandomFaults(SearchStrategy):
 
     def plan_run(self, test: Test, state: SearchState) -> PlannedRun:
         # Vary the sizes of the test, such as its client count, except those named in `state.fixed`.
-        chosen = sizes.for_random_run(test, state.earlier_runs, state.fixed)
+        chosen = sizes.for_random_run(test, state.earlier_runs, state.fixed, state.variant.servers)
         test = replace(test, **chosen)
         if _adds_stalls(test, state):
             test = with_background_stalls(test)

@@ -3,7 +3,7 @@
 A *site* is the name of such a point. An effect has a `place` if its fault began at one, and "stall" is a suspension.
 """
 
-from splitbrain.nemesis.injection.point_kinds import family_at
+from splitbrain.nemesis.injection.point_kinds import coverage_key, family_at
 from splitbrain.reports.metrics.crash_points import RunCoverage
 
 from ..run import RunResult
@@ -24,7 +24,7 @@ def coverage_of(result: RunResult) -> RunCoverage | None:
         seen=tuple(sorted(seen)),
         untried=len(new - {point.site for point in points}),
         operations=result.file_operations,
-        tried=tuple(point.site for point in points),
+        tried=tuple(coverage_key(point.site, in_upgrade=point.in_upgrade) for point in points),
         interrupted=tuple(sorted({point.operation for point in points})),
         stalled=stalled,
         blamed=result.plan.blamed,

@@ -1,4 +1,4 @@
-"""Chooses the strategy (*kind*) of each run in a search: the one that is furthest behind its share of the work.
+"""Chooses the strategy (*kind*) and the variant of each run in a search, by the schedule in rotation.py.
 
 For each run, the caller waits for `is_ready`, gets a plan from `next_test`, and reports the result to `learn`.
 
@@ -8,14 +8,15 @@ counted, not timed, and each plan uses the results of a fixed set of earlier run
 - The *ledger* sums up each strategy's work. It lags behind: the strategy of run 20 depends on runs 0 to 14, so runs 15
   to 19 may still be running.
 - The *table* counts the tries of each crash point. It lags too: the ninth crash-point run ("aimed") sees the first six.
-- Runs with certain fixed numbers are *independent*. They always use random faults ("drawn"), so idle workers can start
-  them early.
+- Runs with certain fixed numbers are *independent*. They need no earlier result, so idle workers can start them early.
 
 The ledger and the table take runs in order. Their counts, `ledger.runs.total()` and `table.runs`, are therefore also
 the position of the next run to add: among all runs, and among the crash-point runs.
 """
 
+from collections import Counter
 from collections.abc import Collection, Sequence
+from dataclasses import replace as changed
 
 from msgspec.structs import replace
 
@@ -26,26 +27,39 @@ from splitbrain.reports.metrics.search_cost import RunKind, SearchCost
 
 from ..definition.test import Test
 from ..runner.preparation import resolve
-from . import sizes
+from . import rotation, sizes
 from .churn.planning import is_store
 from .cost_accounting import WorkLedger
 from .coverage_table import CoverageTable
 from .crash_points.planning import is_traced
+from .former_rotation import former_rotation
+from .rotation import RANDOM, Rotation, Variant
 from .search_strategy import PlannedRun, SearchState
 from .strategies import STRATEGIES
 
 
 def kinds_of(test: Test) -> tuple[RunKind, ...]:
-    """Return the strategies that apply to a test, in the order in which a search starts them."""
-    return tuple(kind for kind in STRATEGIES if STRATEGIES[kind].applies(test) and share_of(kind, test))
+    """Return the strategies that apply to a test."""
+    schedule = rotation_of(test)
+    scheduled = {kind for kind, share in schedule.shares.items() if share}
+    scheduled.update(variant.kind for variant in schedule.independent)
+    return tuple(kind for kind in STRATEGIES if kind in scheduled and STRATEGIES[kind].applies(test))
 
 
-def share_of(kind: RunKind, test: Test) -> float:
-    """Return a strategy's relative work. A course kit sets its own, unless the user has chosen the fault types."""
+def rotation_of(test: Test) -> Rotation:
+    """Return the schedule of a test. A course kit sets its own shares, unless the user has chosen the fault types."""
     lab = resolve(test)[0].lab
+    if not test.rules.rotates_search:
+        schedule = former_rotation(test)
+    elif not is_traced(test):
+        schedule = rotation.NODES
+    elif lab is not None:
+        schedule = rotation.LABS
+    else:
+        schedule = rotation.STORES if is_store(test) else rotation.APPLICATIONS
     if lab is None or test.faults != SWARM:
-        return search_tuning.SHARES[kind]
-    return {"drawn": 1, "walk": lab.churn_share, "stall": lab.suspension_share}.get(kind, 0)
+        return schedule
+    return changed(schedule, shares={"drawn": 1, "walk": lab.churn_share, "stall": lab.suspension_share})
 
 
 class Scheduler:
@@ -57,14 +71,24 @@ class Scheduler:
     def __init__(self, test: Test, kinds: Sequence[RunKind], table: CoverageTable, fixed: Collection[str] = ()) -> None:
         self._table = table
         self._fixed = {*fixed, *sizes.explicit_sizes(test)}
-        shares = {kind: share_of(kind, test) for kind in kinds}
-        self._ledger = WorkLedger(shares, table.tried, table.take_stall_points(), is_application=not is_store(test))
-        self._has_independent_runs = "drawn" in kinds
+        self._kinds = kinds
+        self._rotation = rotation_of(test)
+        self._untried = [variant.kind for variant in self._rotation.first if variant.kind in kinds]
+        """The strategies of the first runs that are still to come."""
+        self._turns: Counter[RunKind] = Counter()
+        shares = {kind: self._rotation.shares[kind] for kind in kinds if kind in self._rotation.shares}
+        self._ledger = WorkLedger(
+            shares,
+            table.tried,
+            table.take_stall_points(),
+            is_application=not is_store(test),
+            charges_replacements=test.rules.rotates_search,
+        )
         self._is_traced = is_traced(test)  # external programs, as opposed to Python nodes or services
         self._has_resized_runs = "drawn" in kinds and test.rules.has_dense_search and not self._is_traced
         self._planned_every = search_tuning.DENSE_EVERY if "dense" in kinds else search_tuning.NODE_CHURN_EVERY
-        self._kinds: list[RunKind] = []
-        """The kind of each run so far."""
+        self._variants: list[Variant] = []
+        """The variant of each run so far."""
         self._runs: dict[RunKind, list[int]] = {kind: [] for kind in ("drawn", *kinds)}
         """The numbers of each strategy's runs."""
         self._outcomes: dict[int, tuple[int, RunCoverage]] = {}
@@ -78,18 +102,21 @@ class Scheduler:
             return False
         if self._is_crash_point_run_waiting():  # No later kind may be decided before that run is planned.
             return False
-        # `_kind_of` may make this run the latest crash-point run, so the check is repeated.
-        return self._kind_of(number) != "aimed" or not self._is_crash_point_run_waiting()
+        # `variant_of` may make this run the latest crash-point run, so the check is repeated.
+        return self.variant_of(number).kind != "aimed" or not self._is_crash_point_run_waiting()
 
     def next_test(self, number: int, test: Test) -> PlannedRun:
         """Plan a run, from the test with its seed. Runs must be ready, and in order unless they are independent."""
-        if self._is_independent(number):
+        variant = self.variant_of(number)
+        kind = variant.kind
+        if kind == "drawn" and self._is_independent(number):
             return PlannedRun(test, SearchCost("drawn"))
-        kind = self._kind_of(number)
         if kind == "aimed":
             self._add_to_table(self._prerequisite_runs())
         # `_runs[kind]` already includes this run.
-        state = SearchState(len(self._runs[kind]) - 1, self._fixed | self._ledger.avoided, self._ledger, self._table)
+        state = SearchState(
+            variant, len(self._runs[kind]) - 1, self._fixed | self._ledger.avoided, self._ledger, self._table
+        )
         return STRATEGIES[kind].plan_run(test, state)
 
     def learn(self, number: int, work: int, coverage: RunCoverage) -> None:
@@ -100,7 +127,7 @@ class Scheduler:
     def final_table(self, last: float) -> CoverageTable:
         """The table with all runs up to the number `last`. No run may follow."""
         ended = [number for number in self._outcomes if number <= last and not self._is_independent(number)]
-        self._kind_of(max(ended, default=0))  # Fills `_runs` up to that run.
+        self.variant_of(max(ended, default=0))  # Fills `_runs` up to that run.
         self._add_to_table([run for run in self._runs.get("aimed", [])[self._table.runs :] if run <= last])
         stalls = self._ledger.stalls
         for number in ended:
@@ -111,28 +138,44 @@ class Scheduler:
         self._table.failing.update(stalls.failing)
         return self._table
 
-    def _kind_of(self, number: int) -> RunKind:
-        """Return a run's strategy, deciding earlier ones first if needed. A resumed campaign gets the same ones."""
+    def variant_of(self, number: int) -> Variant:
+        """Return a ready run's variant, deciding earlier ones first. A resumed campaign gets the same ones."""
         if self._is_independent(number):
-            return "drawn"
-        ledger = self._ledger
-        for undecided in range(len(self._kinds), number + 1):
-            for known in range(ledger.runs.total(), _known_run_count(undecided)):
-                ledger.add(self._kinds[known], *self._outcome(known))
-            started_runs = {kind: len(runs) for kind, runs in self._runs.items()}
-            is_random = self._is_independent(undecided) or self._is_resized(undecided)
-            self._kinds.append("drawn" if is_random else ledger.next_strategy(started_runs))
-            self._runs[self._kinds[-1]].append(undecided)
-        return self._kinds[number]
+            variant = self._rotation.independent_run(number)
+            return variant if variant.kind in self._kinds else RANDOM
+        for undecided in range(len(self._variants), number + 1):
+            for known in range(self._ledger.runs.total(), _known_run_count(undecided)):
+                self._ledger.add(self._variants[known].kind, *self._outcome(known))
+            variant = self.variant_of(undecided) if self._is_independent(undecided) else self._next_variant(undecided)
+            self._variants.append(variant)
+            self._runs[variant.kind].append(undecided)
+        return self._variants[number]
+
+    def _next_variant(self, number: int) -> Variant:
+        kind = "drawn" if self._is_resized(number) else self._next_strategy()
+        variant = self._rotation.planned_run(kind, self._turns[kind], number)
+        self._turns[kind] += 1
+        return variant
+
+    def _next_strategy(self) -> RunKind:
+        while self._untried:
+            kind = self._untried.pop(0)
+            if kind == "drawn" and self._ledger.has_replacement:
+                self._turns[kind] += 1
+            elif kind not in self._ledger.avoided:
+                return kind
+        return self._ledger.next_strategy({kind: len(runs) for kind, runs in self._runs.items()})
 
     def _is_independent(self, number: int) -> bool:
         """A few late runs of external programs are independent. For Python nodes and services, most runs are."""
-        if not self._has_independent_runs:
+        if "drawn" not in self._kinds:
             return False
+        if self._ledger.kinds == ("drawn",):
+            return True
         if self._is_traced:
             offset = number - search_tuning.FIRST_INDEPENDENT
             return offset >= 0 and offset % search_tuning.INDEPENDENT_EVERY == 0
-        offset = number - search_tuning.RANDOM_RUNS_FIRST
+        offset = number - len(self._rotation.opening)
         return offset < 0 or (offset % self._planned_every > 0 and not self._is_resized(number))
 
     def _is_resized(self, number: int) -> bool:
@@ -141,7 +184,8 @@ class Scheduler:
         return self._has_resized_runs and offset >= 0 and offset % search_tuning.RESIZED_EVERY == 0
 
     def _is_crash_point_run_waiting(self) -> bool:
-        return self._kinds[-1:] == ["aimed"] and not all(run in self._outcomes for run in self._prerequisite_runs())
+        is_latest = bool(self._variants) and self._variants[-1].kind == "aimed"
+        return is_latest and not all(run in self._outcomes for run in self._prerequisite_runs())
 
     def _prerequisite_runs(self) -> list[int]:
         """Return the runs that the table still needs before the latest crash-point run can be planned.

@@ -10,6 +10,7 @@ from splitbrain.reports.metrics.search_cost import SearchCost
 from ..definition.test import Test
 from .cost_accounting import WorkLedger
 from .coverage_table import CoverageTable
+from .rotation import Variant
 from .search_run import SearchRun
 
 
@@ -17,6 +18,7 @@ from .search_run import SearchRun
 class SearchState:
     """The knowledge from which a strategy plans its next run."""
 
+    variant: Variant
     earlier_runs: int
     """The number of earlier runs of this strategy."""
     fixed: Collection[str]
@@ -40,6 +42,8 @@ class PlannedRun:
 
 
 class SearchStrategy(ABC):
+    label: str
+    """Its name in messages."""
     search_run: type[SearchRun]
     """Runs a plan of this strategy, with the reruns that confirm and localize a failure."""
 

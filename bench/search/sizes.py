@@ -35,14 +35,14 @@ def with_default_sizes(test: Test, names: Collection[str]) -> Test:
     return replace(without_choices(test, *names), **{name: defaults.get(name) for name in names})
 
 
-def for_random_run(test: Test, earlier_runs: int, fixed: Collection[str]) -> dict[str, int]:
+def for_random_run(test: Test, earlier_runs: int, fixed: Collection[str], servers: int = 0) -> dict[str, int]:
     """Enlarge the cluster of nodes or services, and shorten the first runs of external programs.
 
     Applications are not shortened, because they need long faults.
     """
     system, workload = resolve(test)
     if test.rules.has_dense_search and not system.fault_model.traced:
-        return _resized(test, max(test.servers, search_tuning.MORE_SERVERS), fixed)
+        return with_servers(test, max(test.servers, servers), fixed)
     operations = search_tuning.FIRST_OPERATIONS * (earlier_runs + 1)
     # A test is `open_ended` unless it sets its time or requests.
     is_free = system.fault_model.traced and test.open_ended and {"operations", "rate"}.isdisjoint(fixed)
@@ -50,38 +50,34 @@ def for_random_run(test: Test, earlier_runs: int, fixed: Collection[str]) -> dic
     return {"operations": operations} if is_free and is_shorter and not system.fault_model.application else {}
 
 
-def for_churn(test: Test, earlier_runs: int, fixed: Collection[str]) -> dict[str, int]:
-    """Choose sizes for quorum churn: many keys unless the test has only one, and more servers in some later runs."""
+def for_churn(test: Test, servers: int, fixed: Collection[str]) -> dict[str, int]:
+    """Choose sizes for quorum churn: many keys unless the test has only one, and this many servers if possible."""
     system, _ = resolve(test)
     if not system.fault_model.traced:
-        return _for_node_churn(test, earlier_runs, fixed)
+        return _for_node_churn(test, servers, fixed)
     if system.lab:
         sizes = _at_least(test, fixed, search_tuning.LAB_KEYS, search_tuning.LAB_CLIENTS)
     else:
         sizes = _at_least(test, fixed, search_tuning.CHURN_KEYS)
-    is_due = (
-        earlier_runs >= search_tuning.SMALL_CHURN_RUNS
-        and (earlier_runs - search_tuning.SMALL_CHURN_RUNS) % search_tuning.LARGE_CHURN_EVERY == 0
-    )
-    if not is_due or "servers" in fixed or not _can_grow(test):
+    if "servers" in fixed or not _can_grow(test, servers):
         return sizes
-    sizes["servers"] = search_tuning.MORE_SERVERS
+    sizes["servers"] = servers
     if "clients" not in fixed and not system.lab:
-        sizes["clients"] = max(test.clients, 2 * search_tuning.MORE_SERVERS)
-    if sizes.get("clients", test.clients) < search_tuning.MORE_SERVERS:  # Each server needs a client.
+        sizes["clients"] = max(test.clients, 2 * servers)
+    if sizes.get("clients", test.clients) < servers:  # Each server needs a client.
         del sizes["servers"]
     return sizes
 
 
-def for_dense_walks(test: Test, earlier_runs: int, fixed: Collection[str]) -> dict[str, int]:
-    return _resized(test, search_tuning.DENSE_SERVERS[earlier_runs % len(search_tuning.DENSE_SERVERS)], fixed)
+def with_servers(test: Test, servers: int, fixed: Collection[str]) -> dict[str, int]:
+    is_possible = "servers" not in fixed and servers != test.servers and _can_resize(test, servers)
+    return {"servers": servers} if is_possible else {}
 
 
-def _for_node_churn(test: Test, earlier_runs: int, fixed: Collection[str]) -> dict[str, int]:
+def _for_node_churn(test: Test, servers: int, fixed: Collection[str]) -> dict[str, int]:
     sizes = _at_least(test, fixed, search_tuning.NODE_KEYS, search_tuning.NODE_CLIENTS)
-    servers = search_tuning.NODE_SERVERS[earlier_runs % len(search_tuning.NODE_SERVERS)]
     has_clients = servers <= sizes.get("clients", test.clients)
-    return sizes | _resized(test, servers, fixed) if has_clients else sizes
+    return sizes | with_servers(test, servers, fixed) if has_clients else sizes
 
 
 def _at_least(test: Test, fixed: Collection[str], keys: int, clients: int = 0) -> dict[str, int]:
@@ -91,11 +87,6 @@ def _at_least(test: Test, fixed: Collection[str], keys: int, clients: int = 0) -
     if "clients" not in fixed and test.clients < clients:
         sizes["clients"] = clients
     return sizes
-
-
-def _resized(test: Test, servers: int, fixed: Collection[str]) -> dict[str, int]:
-    is_possible = "servers" not in fixed and servers != test.servers and _can_resize(test, servers)
-    return {"servers": servers} if is_possible else {}
 
 
 def _can_resize(test: Test, servers: int) -> bool:
@@ -108,7 +99,6 @@ def _can_resize(test: Test, servers: int) -> bool:
     return servers in Counter(groups.values()).values()
 
 
-def _can_grow(test: Test) -> bool:
+def _can_grow(test: Test, servers: int) -> bool:
     """A group may have a fixed size."""
-    larger = deploy(resolve(test)[0], replace(test, servers=search_tuning.MORE_SERVERS))
-    return test.servers < search_tuning.MORE_SERVERS == len(larger.servers)
+    return test.servers < servers == len(deploy(resolve(test)[0], replace(test, servers=servers)).servers)

@@ -1,4 +1,4 @@
-"""The table of search strategies. A search starts them in this order."""
+"""The table of search strategies. Of those that are equally far behind their share, the first runs next."""
 
 from typing import Final
 
@@ -10,6 +10,7 @@ from ..runner.plan_kind import strategy_name
 from .churn.strategy import QuorumChurn
 from .crash_points.strategy import CrashPointInjection
 from .dense.strategy import DenseWalks
+from .hot_key import HotKey
 from .random_strategy import RandomFaults
 from .resized_run import ResizedRun
 from .risky_settings import RISKS
@@ -23,6 +24,7 @@ STRATEGIES: Final[dict[RunKind, SearchStrategy]] = {
     "walk": QuorumChurn(),
     "dense": DenseWalks(),
     "stall": ThreadSuspension(),
+    "hot": HotKey(),
 }
 
 

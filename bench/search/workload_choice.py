@@ -1,28 +1,44 @@
-"""Lets a search of Python nodes or asyncio services use the `kv` workload, unless the user has named a workload.
+"""Lets a search use another bundled workload for some runs, unless the user has named one.
 
-A register hides a write that is lost or applied twice, unless it is read at the right moment. With appends, each later
-read of the key shows the damage: "1 2 2 3".
+A register hides a write that is lost or applied twice, unless it is read at the right moment. With the appends of `kv`,
+each later read of the key shows the damage: "1 2 2 3". But only registers can have large values.
 """
 
 from collections.abc import Collection
 
-from splitbrain.nemesis import search_tuning
+from msgspec.structs import replace
+
+from splitbrain.errors import UsageError
 
 from ..definition.test import Test
 from ..runner.preparation import resolve
-from .crash_points.planning import is_traced, leaves_faults_open
+from .crash_points.planning import leaves_faults_open
+from .rotation import Variant
 
 
-def may_choose_workload(test: Test, fixed: Collection[str]) -> bool:
-    """`fixed` names the fields of the test that the user has set, perhaps to their defaults."""
-    if "workload" in fixed or not test.rules.varies_node_search or not leaves_faults_open(test) or is_traced(test):
+def open_workloads(test: Test, fixed: Collection[str]) -> list[str]:
+    """Return the workloads that may replace the test's. `fixed` names the fields that the user has set."""
+    if "workload" in fixed or not test.rules.varies_node_search or not leaves_faults_open(test):
+        return []
+    system, _ = resolve(test)
+    default, *others = system.workloads
+    replaceable = ("register", "read_write", "kv") if test.rules.rotates_search else ("register",)
+    if test.workload != default or default not in replaceable:
+        return []
+    return [name for name in ("kv", "read_write") if name in others and _accepts_options(test, name)]
+
+
+def workload_for(variant: Variant, default: str, others: Collection[str]) -> str:
+    if variant.appends and "kv" in others:
+        return "kv"
+    if variant.large_values and default == "kv" and "read_write" in others:
+        return "read_write"
+    return default
+
+
+def _accepts_options(test: Test, workload: str) -> bool:
+    try:
+        resolve(replace(test, workload=workload))
+    except UsageError:
         return False
-    offered = resolve(test)[0].workloads  # The first is the system's default.
-    return "kv" in offered and test.workload == offered[0] == "register"
-
-
-def workload_of_run(number: int) -> str:
-    """The workload of a search's run, counted from 0."""
-    if number < search_tuning.RANDOM_RUNS_FIRST:
-        return "register"
-    return search_tuning.WORKLOADS[number % len(search_tuning.WORKLOADS)]
+    return True

@@ -118,6 +118,7 @@ def main() -> None:
 @click.argument("systems", nargs=-1, required=True)
 @click.option("--bug", "names", multiple=True, help="Default: all planted bugs.")
 @click.option("-o", "options", multiple=True, help="A system option, as NAME=VALUE.")
+@click.option("--upgrade", default="", help="As for `splitbrain run`.")
 @click.option("--limit", default=20.0, help="CPU seconds per search.")
 @click.option("--searches", default=1, help="Searches per bug.")
 @click.option("--seed", default=1, help="The first seed.")
@@ -129,6 +130,7 @@ def bugs(
     systems: tuple[str, ...],
     names: tuple[str, ...],
     options: tuple[str, ...],
+    upgrade: str,
     limit: float,
     searches: int,
     seed: int,
@@ -141,7 +143,7 @@ def bugs(
     wanted, goal = (get_args(FailureKind), "all") if invariants else (visible, "linearizable")
     settings = dict(option.split("=", 1) for option in options)
     tests = [
-        Test(system, bug=bug, options=settings, mode="simulated", goal=goal, planner=planner)
+        Test(system, bug=bug, options=settings, upgrade=upgrade, mode="simulated", goal=goal, planner=planner)
         for system in systems
         for bug in names or catalogue.system(system).bugs or [None]
     ]

@@ -49,7 +49,7 @@ class ClusterObserver:
         self._targets = targets
         self._losing_power = losing_power
 
-    def observe(self, trigger_node: str | None) -> ClusterState:
+    def observe(self, trigger_node: str | None, *, spares_restarts: bool = True) -> ClusterState:
         """Record every server's current role, and return the cluster's state."""
         live = self.live_servers()
         roles = {name: server.believes() for name, server in live.items()}  # The role that each server reports.
@@ -57,8 +57,9 @@ class ClusterObserver:
         if not self._is_handwritten:
             start_attempts = {name: server.start_attempts for name, server in live.items() if server.start_attempts}
         serving = frozenset(roles).difference(self._losing_power, start_attempts)
-        # From its second start attempt on, a server is in neither set, so it is not killed again.
-        starting = frozenset(name for name, attempts in start_attempts.items() if attempts == 1) - self._losing_power
+        # From its second start attempt on, a spared server is in neither set, so it is not killed again.
+        starting = frozenset(name for name, attempts in start_attempts.items() if attempts == 1 or not spares_restarts)
+        starting -= self._losing_power
         for name in self._groups:
             self.record_role(name, roles.get(name, ""))
         nodes_by_family: defaultdict[str, frozenset[str]] = defaultdict(frozenset)

@@ -31,11 +31,12 @@ from ..search_tuning import (
     FINAL_MOVE,
     INSTANT_NS,
     MAX_CRASH_POINT_FAULTS,
+    MAX_UPGRADE_FAULTS,
     RETRY_PROBABILITY,
     SYNC_STALL_RANGE_NS,
 )
 from ..selection import limit
-from .point_kinds import family_at, rank, repeated_step
+from .point_kinds import coverage_key, family_at, rank, repeated_step
 
 
 class CrashPointSelector:
@@ -61,6 +62,10 @@ class CrashPointSelector:
         self.awaits_shutdowns = False
         """Set in the final move, which stops only servers that are shutting down."""
         self._tried_in_shutdowns: set[str] = set()
+        self.upgrading = ""
+        """The server that runs the new version for the first time, until it has recovered. No other is stopped."""
+        self._seen_in_upgrade: set[str] = set()
+        self._upgrade_fault_count = 0
         self.kinds = aim.kinds
         self._settings = aim
         self._model = model
@@ -77,7 +82,9 @@ class CrashPointSelector:
     def is_done(self) -> bool:
         most = self._settings.most
         reserves_faults = FINAL_MOVE in self._settings.moves and not self.awaits_shutdowns
-        return len(self.faults) >= (min(most, MAX_CRASH_POINT_FAULTS) if reserves_faults else most)
+        return len(self.faults) >= (
+            min(most, MAX_CRASH_POINT_FAULTS + self._upgrade_fault_count) if reserves_faults else most
+        )
 
     @property
     def last_server(self) -> str:
@@ -97,6 +104,11 @@ class CrashPointSelector:
         self._groups = groups
         self._model = self._model.among(groups)
 
+    def watch_upgrade(self, server: str) -> None:
+        """Target only the first start of this server's new version. "" ends that."""
+        self.upgrading = server
+        self._seen_in_upgrade.clear()
+
     def choose(self, server: str, site: str, now: int) -> Fault | None:
         """Record that the server has reached a site. Return the fault to inject there, if any."""
         self._visits[server, site].append(now)
@@ -106,7 +118,9 @@ class CrashPointSelector:
         if family is None or self.is_held or not self._may_stop(server, now) or not self._should_try(server, site):
             return None
 
-        self._tried[site] += 1
+        self._tried[self._key(site)] += 1
+        if self.upgrading:
+            self._upgrade_fault_count += 1
         if self.awaits_shutdowns:
             self._tried_in_shutdowns.add(site)
         self.interrupted_step = repeated_step(site)
@@ -114,6 +128,9 @@ class CrashPointSelector:
         self.faults.append(fault)
         self._busy_until = now + max(FAULT_START_WINDOW_NS, fault.disk_stall)
         return fault
+
+    def _key(self, site: str) -> str:
+        return coverage_key(site, in_upgrade=bool(self.upgrading))
 
     def _family_at(self, server: str, site: str) -> Family | None:
         """Return the fault type for this site, or None if it has none or the server does not tolerate it."""
@@ -130,7 +147,11 @@ class CrashPointSelector:
         if self.awaits_shutdowns and self.servers[server].up:
             return False
         others = (state for name, state in self.servers.items() if name != server)
-        if self.servers[server].start_attempts > 1:  # It counts the starts since the server last served.
+        if self.upgrading:  # A migration runs only once, so it is stopped again and again, each time a step later.
+            is_new_version = server == self.upgrading and self.servers[server].up
+            if not is_new_version or self._upgrade_fault_count == MAX_UPGRADE_FAULTS:
+                return False
+        elif self.servers[server].start_attempts > 1:  # It counts the starts since the server last served.
             return False
         return all(state.up and not state.start_attempts for state in others)
 
@@ -142,7 +163,11 @@ class CrashPointSelector:
             return start_attempts == len(self.faults) % len(only) and site == only[start_attempts]
         if only:
             return site in only
-        tries = self._tried[site]
+        tries = self._tried[self._key(site)]
+        if self.upgrading:
+            is_open = site not in self._seen_in_upgrade and site not in self._settings.spared
+            self._seen_in_upgrade.add(site)
+            return is_open and self._random.random() < 1 / (1 + tries)
         site_level = tries + max(rank(site), self.servers[server].start_attempts)
         # Earlier tries say little about a shutdown, because other code may have a site of the same name.
         is_covered = site in self._tried_in_shutdowns if self.awaits_shutdowns else site_level >= self.level
@@ -159,7 +184,7 @@ class CrashPointSelector:
         hits_all = all(self._limit(family, name) >= sizes[group] for name, group in self._groups.items())
         on = "all" if hits_all and not self.servers[server].start_attempts else "trigger"
         # Odd tries lose all unsynced data (`rate=1`). Even tries keep some sectors, and so tear writes.
-        loses_all = self._tried[site] % 2
+        loses_all = self._tried[self._key(site)] % 2
         stall = self._sync_stall(site)
         return Fault(
             unit=next(self._units),
@@ -176,7 +201,7 @@ class CrashPointSelector:
 
         The length depends only on the seed and the site, so a rerun with fewer faults gets the same one.
         """
-        if not self._stalls_syncs or self._tried[site] % 3 == 2:
+        if not self._stalls_syncs or self._tried[self._key(site)] % 3 == 2:
             return 0
         random = stream(self._seed, "nemesis", "sync stall", site)
         return round(log_uniform(random, *SYNC_STALL_RANGE_NS) / MILLISECOND) * MILLISECOND

@@ -121,7 +121,7 @@ class FaultInjector:
         """
         with self._time.standstill():
             random = stream(self._seed, "nemesis", str(fault.unit))
-            cluster = self._observer.observe(trigger)
+            cluster = self._observer.observe(trigger, spares_restarts=not (location and location.in_upgrade))
             unit = resolve(fault, cluster, self._model, random, beyond_tolerance=self._may_exceed_model)
             if self._may_exceed_model and type_of(unit.fault.family).exceeds_model(unit, cluster, self._model):
                 self._units_exceeding_model.add(fault.unit)
@@ -262,6 +262,7 @@ class FaultInjector:
                 operation=point.operation,
                 words=point.description,
                 in_recovery=is_starting,
+                in_upgrade=self.points.is_upgrading(node.name),
             )
             self._fire_trigger(armed, node.name, location=location)
         return self.armed != previously_armed  # A trigger is disarmed when it fires.

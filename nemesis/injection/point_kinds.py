@@ -60,6 +60,11 @@ def kind_of(site: str) -> str:
     return prefix if prefix in KINDS else FILE
 
 
+def coverage_key(site: str, *, in_upgrade: bool) -> str:
+    """Return the name under which tries are counted. A migration may make the same calls as an ordinary recovery."""
+    return f"{site} (upgrade)" if in_upgrade else site
+
+
 def rank(site: str) -> int:
     return KINDS[kind_of(site)].rank(site)
 

@@ -45,6 +45,9 @@ class PointTracker:
         self._is_counting = False
         self.due.clear()
 
+    def is_upgrading(self, node: str) -> bool:
+        return self._selector is not None and self._selector.upgrading == node
+
     def count(self, node: str, event: TriggerEvent, type_: str) -> None:
         if self._is_counting:
             self._counts[node, event, type_] += 1

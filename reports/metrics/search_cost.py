@@ -9,8 +9,8 @@ from msgspec import Struct
 from ..formatting.text import pluralize
 from .crash_points import SiteCoverage
 
-RunKind = Literal["aimed", "drawn", "walk", "dense", "stall"]
-"""The stored names of crash-point injection, random faults, quorum churn, dense walks and thread suspension."""
+RunKind = Literal["aimed", "drawn", "walk", "dense", "stall", "hot"]
+"""The stored names of crash points, random faults, quorum churn, dense walks, thread suspension and hot keys."""
 
 
 class SearchCost(Struct, frozen=True, omit_defaults=True):
@@ -59,6 +59,7 @@ class SearchTotals:
             "walk": f"{churn_runs} {churn}",
             "dense": f"{pluralize(runs['dense'], 'run')} tested {pluralize(self.steps, 'step')} of dense walks",
             "stall": f"{pluralize(runs['stall'], 'run')} suspended threads at {stall_points}",
+            "hot": f"{pluralize(runs['hot'], 'run')} had a hot key",
             "drawn": f"{pluralize(runs['drawn'], 'run')} had random faults",
         }
         return "; ".join(text for kind, text in parts.items() if runs[kind])

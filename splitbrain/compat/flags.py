@@ -123,6 +123,8 @@ class CompatFlags(Struct, frozen=True):
     """Whether a group's stop signal and grace period default to those of its adapter."""
     infers_leader: bool = True
     """Whether the responses of a declared store give its servers their roles."""
+    rotates_search: bool = True
+    """Whether a search follows bench/search/rotation.py, has hot-key runs, and keeps its strategies in an upgrade."""
     bounds_early_heal: bool = True
     """Whether the live check of `heal_on_violation` soon leaves an expensive key to the final check."""
 
@@ -133,6 +135,7 @@ _PLANNER_9: Final = CompatFlags(
     upgrades_gracefully=False,
     records_exits_at_once=False,
     infers_leader=False,
+    rotates_search=False,
     bounds_early_heal=False,
 )
 _PLANNER_8: Final = replace(

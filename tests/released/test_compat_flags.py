@@ -85,6 +85,7 @@ SEARCHES = {
     "has_aimed_runs": "power-3",
     "has_dense_search": "nodes-6",
     "has_walk_triggers": "churn",
+    "rotates_search": "nodes-9",
     "time_lifts_cap": "timed",
     "varies_node_search": "nodes-6",
     "walks_nodes": "nodes-5",

@@ -24,8 +24,8 @@ from ...definition.test import Test, run_id
 from ...search.coverage_table import CoverageTable, key_of, read_table, write_tables
 from ...search.crash_points.planning import is_traced
 from ...search.knob_choice import draw_knobs, open_knobs, with_knobs
-from ...search.scheduler import Scheduler, kinds_of
-from ...search.workload_choice import may_choose_workload, workload_of_run
+from ...search.scheduler import Scheduler, kinds_of, rotation_of
+from ...search.workload_choice import open_workloads, workload_for
 from ...storage.file_names import SITES
 from .job import Job
 from .row import ResultRow
@@ -48,8 +48,9 @@ class SearchJobs:
     ) -> None:
         self._runs_dir = runs
         self._test_count = len(tests) or 1
-        self._chooses_workload = {index for index, job in enumerate(tests) if may_choose_workload(job.test, job.fixed)}
-        self._knobs = {index: open_knobs(job.test) for index, job in enumerate(tests)}
+        self._rotations = [rotation_of(job.test) for job in tests]
+        self._workloads = [open_workloads(job.test, job.fixed) for job in tests]
+        self._knobs = [open_knobs(job.test) for job in tests]
         # A test that can have only random faults needs no scheduler, and only a traced test has a coverage table.
         kinds = [kinds_of(job.test) for job in tests]
         searched = {index: job for index, job in enumerate(tests) if kinds[index] != ("drawn",)}
@@ -72,15 +73,21 @@ class SearchJobs:
 
     def planned(self, job: Job) -> Job:
         """Apply the search's choices to a job, which must be the first ready job of its test."""
+        if not self._rotations:
+            return job
         run_number, test_index = divmod(job.number, self._test_count)
-        if test_index in self._chooses_workload:
-            job = _with_test(job, replace(job.test, workload=workload_of_run(run_number)))
-        if knobs := draw_knobs(self._knobs.get(test_index, {}), job.test.seed):
+        scheduler = self._schedulers.get(test_index)
+        variant = (
+            scheduler.variant_of(run_number) if scheduler else self._rotations[test_index].independent_run(run_number)
+        )
+        if workloads := self._workloads[test_index]:
+            job = _with_test(job, replace(job.test, workload=workload_for(variant, job.test.workload, workloads)))
+        if knobs := draw_knobs(self._knobs[test_index], job.test.seed, variant.knobs):
             job = replace(_with_test(job, with_knobs(job.test, knobs)), drawn_knobs=tuple(knobs))
-        if test_index not in self._schedulers:
+        if scheduler is None:
             return job
         try:
-            planned_run = self._schedulers[test_index].next_test(run_number, job.test)
+            planned_run = scheduler.next_test(run_number, job.test)
         except ContractError:
             if not knobs:
                 raise

@@ -20,7 +20,7 @@ from itertools import cycle, islice
 from typing import Final
 
 from splitbrain.nemesis import search_tuning
-from splitbrain.nemesis.cluster.state import PRIMARY_ROLES
+from splitbrain.nemesis.cluster.leader_inference import is_leader, likely_leader
 from splitbrain.nemesis.family import KILLS
 from splitbrain.nemesis.fault import Unit
 from splitbrain.nemesis.injection.packet_count import PacketCount
@@ -59,6 +59,8 @@ class ChurnController(SteppedController):
         self._tolerances = [model.tolerance(groups[name]) for name in self._members]
         self.changes: list[QuorumChange] = []
         self._scenes = scenes
+        self._outdated = [*groups] if self._upgrades else []
+        """The servers that still run the old version."""
         self._requests = requests
         self._timeout = test.timeout
         self._absent: dict[str, int] = {}
@@ -92,7 +94,9 @@ class ChurnController(SteppedController):
         """Run the scenes. If service stops, restore all servers. If that fails, leave it to the liveness check."""
         yield from self._sleep(search_tuning.INSTANT_NS)
         unserved_count = 0
-        for scene in self._scenes:
+        for number, scene in enumerate(self._scenes):
+            if scene.writes and not (yield from self._upgrade_share(number / len(self._scenes))):
+                return
             if scene.writes and not (yield from self._read_and_write(scene)):
                 unserved_count += 1
                 yield from self._bring_all_back()
@@ -107,6 +111,7 @@ class ChurnController(SteppedController):
         # Look for damage from the last scene: first in the remaining majority, then at every server.
         yield from self._read_and_write(Scene(writes=1))
         yield from self._bring_all_back()
+        yield from self._upgrade_share(1)
         yield from self._read_everywhere()
 
     # The requests
@@ -222,7 +227,7 @@ class ChurnController(SteppedController):
 
     def _write_at(self, guess: str) -> None:
         """Write at a server in a leading role, or else at the guessed leader if it has clients."""
-        server = max(self._contactable, key=lambda name: (self._is_leader(name), name == guess))
+        server = likely_leader(self.packet_count.servers, self._contactable, guess)
         self._requests.write(server, self._short_timeout)
 
     def _acting_leader(self, scene: Scene) -> str:
@@ -230,7 +235,7 @@ class ChurnController(SteppedController):
         if scene.ends_at != "packets" and self.packet_count.is_complete:
             _, receiver = self.packet_count.packets[-1]
             return receiver
-        return max(self._present, key=lambda name: (self._is_leader(name), name == self.packet_count.first_sender))
+        return likely_leader(self.packet_count.servers, self._present, self.packet_count.first_sender)
 
     def _count_in_writes(self, packets: int) -> Steps:
         """Start a write at the leader and one more request, and wait for this many packets between servers."""
@@ -260,7 +265,7 @@ class ChurnController(SteppedController):
             self._now + search_tuning.MAX_ROLE_AGE_NS,
             lambda: count.is_complete and (self._is_leader(count.first_sender) or not has_roles),
         )
-        self._leader = max(self._present, key=lambda name: (self._is_leader(name), name == count.first_sender))
+        self._leader = likely_leader(count.servers, self._present, count.first_sender)
 
     def _await_packets(self, packets: int, timeout: int) -> Steps:
         self.packet_count.begin(packets, self._present, self._now)
@@ -319,12 +324,30 @@ class ChurnController(SteppedController):
     def _restart(self, scene: Scene, survivor: str, returning: str) -> None:
         """Inject the scene's restart if all servers are running. The fault model counts one as down until it serves."""
         target = {"nobody": "", "survivor": survivor, "absent": returning, "all": "all"}[scene.restarts]
-        servers = self.packet_count.servers.values()
-        if target and all(server.up and not server.start_attempts and not server.blocked for server in servers):
+        if target and self._are_all_running():
             family, delay = ("power", search_tuning.INSTANT_NS) if scene.loses_power else ("kill", 0)
             self._last_restart = self._inject(
                 family=family, on=target, delay=delay, lasts=search_tuning.QUICK_RESTART_NS
             )
+
+    def _upgrade_share(self, progress: float) -> Attempt:
+        """Upgrade the servers that are due. Each mix of versions gets an equal share of the run, from one new on."""
+        server_count = len(self.packet_count.servers)
+        while self._outdated and server_count - len(self._outdated) <= progress * server_count:
+            yield from self._bring_all_back()
+            yield from self._await_restarts()
+            if not (self._are_all_running() and (yield from self._read_and_write(Scene(writes=1)))):
+                return False
+            self._inject(family="upgrade", on=self._outdated.pop(0), lasts=search_tuning.DOWNTIME_NS)
+            yield from self._sleep(search_tuning.DOWNTIME_NS)
+            yield from self._await_restarts()
+        return True
+
+    def _await_restarts(self) -> Steps:
+        """Poll, because a server that becomes ready does not wake the runner."""
+        deadline = self._now + max(self._max_wait, search_tuning.RECOVERY_TIMEOUT_NS)
+        while not self._are_all_running() and self._now < deadline:
+            yield from self._sleep(search_tuning.PROBE_GAP_NS)
 
     def _bring_all_back(self) -> Steps:
         self._outbox += map(Undo, self._absent.values())
@@ -334,9 +357,12 @@ class ChurnController(SteppedController):
 
     # Observations of the system
 
+    def _are_all_running(self) -> bool:
+        servers = self.packet_count.servers.values()
+        return all(server.up and not server.start_attempts and not server.blocked for server in servers)
+
     def _is_leader(self, name: str) -> bool:
-        server = self.packet_count.servers[name]
-        return server.up and server.believes() in PRIMARY_ROLES
+        return is_leader(self.packet_count.servers[name])
 
     @property
     def _has_roles(self) -> bool:

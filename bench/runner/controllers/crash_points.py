@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterator, Mapping
 from itertools import product
 from typing import Final
 
-from splitbrain.nemesis.cluster.state import PRIMARY_ROLES
+from splitbrain.nemesis.cluster.leader_inference import is_leader, likely_leader
 from splitbrain.nemesis.fault import Family, Unit
 from splitbrain.nemesis.injection.crash_point_selector import CrashPointSelector
 from splitbrain.nemesis.plan import Aim, Move
@@ -28,6 +28,7 @@ from splitbrain.nemesis.search_tuning import (
     INSTANT_NS,
     MAX_MOVE_ROUNDS,
     MIN_FAULTS_PER_ROUND,
+    OPERATIONS_BEFORE_UPGRADE,
     RECOVERY_TIMEOUT_NS,
     REJOIN_NS,
     RUSH_REQUESTS,
@@ -108,6 +109,8 @@ class CrashPointController(SteppedController):
     # The sequence of moves
 
     def _run_steps(self) -> Steps:
+        if self._upgrades:
+            yield from self._upgrade()
         for move in self._moves():
             yield from self._await_recovery()
             if not self._has_recovered():
@@ -148,13 +151,29 @@ class CrashPointController(SteppedController):
 
     # The moves
 
+    def _upgrade(self) -> Steps:
+        """Let the old version store data. Then upgrade each server, and stop it during the new version's start."""
+        selector = self.selector
+        was_held, selector.is_held = selector.is_held, True
+        yield from self._burst(OPERATIONS_BEFORE_UPGRADE)
+        selector.is_held = False
+        for name in self._server_names:
+            selector.watch_upgrade(name)
+            self._inject(family="upgrade", on=name, lasts=DOWNTIME_NS)
+            yield from self._sleep(DOWNTIME_NS)
+            yield from self._await_recovery()
+            if not self._has_recovered():
+                break
+        selector.watch_upgrade("")
+        selector.is_held = was_held
+
     def _depose(self) -> Steps:
         """Isolate the leader with unreplicated writes, which it must discard when it returns."""
         if len(self._server_names) < 2 or not self._has_failovers:
             return
-        # If no server reports a leading role, the one that acknowledges writes is taken for the leader.
+        # Without roles, the best guess is the server that acknowledged the latest write.
         by_writes = self._deposes_by_writes and not self._leader()
-        old_leader = self._last_writer() if by_writes else self._leader() or self._server_names[0]
+        old_leader = self._likely_leader(guess=self._last_writer() if by_writes else "")
         started_at = self._now
 
         def is_replaced() -> bool:
@@ -192,7 +211,7 @@ class CrashPointController(SteppedController):
         fault_type = self._aim.at_changes or "power"  # the fault type used at crash points before file changes
         self._inject(
             family=fault_type,
-            on=self._leader() or self._server_names[0],
+            on=self._likely_leader(),
             delay=INSTANT_NS if fault_type == "power" else 0,
             lasts=2 * DOWNTIME_NS,
         )
@@ -200,17 +219,15 @@ class CrashPointController(SteppedController):
         self._inject(family="idle", delay=TIME_SKIP_NS * self._aim.moves.count("oversleep"), lasts=DOWNTIME_NS)
         yield from self._sleep(SECOND)
 
-    def _burst(self) -> Steps:
+    def _burst(self, operations: int = BURST_OPERATIONS) -> Steps:
         """Send a burst of requests, so that files fill up and are rotated or compacted."""
         self._requests.is_burst = True
-        yield from self._await_successes(BURST_OPERATIONS)
+        yield from self._await_successes(operations)
         self._requests.is_burst = False
 
     def _restart(self) -> Steps:
         """Restart a server to exercise its recovery code, preferring the one that was stopped last."""
-        self._inject(
-            family="kill", on=self.selector.last_server or self._leader() or self._server_names[0], lasts=DOWNTIME_NS
-        )
+        self._inject(family="kill", on=self.selector.last_server or self._likely_leader(), lasts=DOWNTIME_NS)
         yield from self._sleep(2 * DOWNTIME_NS)
 
     def _blackout(self) -> Steps:
@@ -317,14 +334,10 @@ class CrashPointController(SteppedController):
     def _leader(self, excluding: str = "") -> str:
         """A server that believes that it leads; "" if there is none."""
         servers = self.selector.servers.items()
-        return next(
-            (
-                name
-                for name, server in servers
-                if name != excluding and server.up and server.believes() in PRIMARY_ROLES
-            ),
-            "",
-        )
+        return next((name for name, server in servers if name != excluding and is_leader(server)), "")
+
+    def _likely_leader(self, guess: str = "") -> str:
+        return likely_leader(self.selector.servers, self._server_names, guess)
 
 
 _MOVES: Final[Mapping[Move, Callable[[CrashPointController], Steps]]] = {

@@ -7,7 +7,7 @@ workload has no single-key reads and plain writes, its own requests are used ins
 from collections import defaultdict, deque
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
-from itertools import cycle, islice
+from itertools import cycle
 from statistics import median_low
 from typing import Final
 
@@ -16,6 +16,7 @@ from splitbrain.support.units import MILLISECOND
 
 from ...definition.generators import Context, Generator, Request, Step, Update, Wait, soonest
 from .pending_reads import PendingReads
+from .scenario import write_to
 
 LATENCY_SAMPLES: Final = 9
 """An operation type's latency is the median of this many recent samples."""
@@ -157,13 +158,10 @@ class ChurnRequests:
             self._last_acknowledged_key = op.key
 
     def _plain_write(self) -> Request | None:
-        """The workload makes the whole request, because a value may fit only its own key."""
+        """With None, the workload's next request is sent instead."""
         if self._writes is None:
             return None
-        make_write = next(self._writes)
-        # Call the factory until it yields the wanted key. With None, the workload's next request is sent instead.
-        candidates = islice(iter(make_write, None), 4 * len(self.pending_reads.reads))
-        return next((write for write in candidates if write.key == self._key), None)
+        return write_to(self._key, next(self._writes), len(self.pending_reads.reads))
 
     def _add(self, server: str, request: Request | None, timeout: int | None) -> TargetedRequest:
         self._waiting.append(TargetedRequest(server, request, timeout))

@@ -12,6 +12,7 @@ If a workload has no single-key reads and plain writes, its own requests serve a
 
 from collections.abc import Callable, Sequence
 from dataclasses import replace
+from itertools import islice
 from random import Random
 from typing import Final, Literal
 
@@ -32,6 +33,12 @@ BACKOFF_FACTOR: Final = 4
 def plain_writes(calls: Calls) -> tuple[Callable[[], Request], ...]:
     """Return the workload's unconditional write probes. A compare-and-set would usually write nothing."""
     return tuple(probe for probe in calls.probes if probe().f in PLAIN_WRITES)
+
+
+def write_to(key: Value, make_write: Callable[[], Request], key_count: int) -> Request | None:
+    """Call a probe until it writes to this key. It makes the whole request, because a value may fit only its key."""
+    candidates = islice(iter(make_write, None), 4 * key_count)
+    return next((write for write in candidates if write.key == key), None)
 
 
 class Rounds:

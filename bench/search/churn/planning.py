@@ -60,7 +60,7 @@ def supports_churn(test: Test) -> bool:
     return has_failovers and is_store(test) and "partition" in selected_families(test) and bool(_churn_groups(test))
 
 
-def with_churn_plan(test: Test, scenes: int, *, has_triggers: bool = False) -> Test:
+def with_churn_plan(test: Test, scenes: int, *, has_triggers: bool = False, diverges: bool = False) -> Test:
     """Give the test a churn plan of `scenes` steps within one group. Steps for Python nodes always use triggers."""
     group, size = stream(test.seed, "nemesis", "walk", "group").choice(_churn_groups(test))
     system, _ = resolve(test)
@@ -72,7 +72,7 @@ def with_churn_plan(test: Test, scenes: int, *, has_triggers: bool = False) -> T
     elif model.traced and has_triggers:
         endless_scenes = _triggered_scenes(size, random)
     elif model.traced:
-        endless_scenes = _scenes(selected_families(test), size, random)
+        endless_scenes = _scenes(selected_families(test), size, random, diverges=diverges)
     else:
         families = selected_families(test)
         # Asyncio services exchange bytes over `sockets`. Only Python nodes have message classes.
@@ -137,7 +137,7 @@ class _Style:
     keeps_key: bool  # whether all writes go to one key, which exposes a write that is applied twice
 
 
-def _scenes(families: Collection[str], servers: int, random: Random) -> Iterator[Scene]:
+def _scenes(families: Collection[str], servers: int, random: Random, *, diverges: bool) -> Iterator[Scene]:
     """Yield endless steps that end after a random number of packets. Every few steps, pick a new style."""
     scene = None
     while True:
@@ -149,10 +149,10 @@ def _scenes(families: Collection[str], servers: int, random: Random) -> Iterator
                 for fault_type, weight in random.choice(search_tuning.DEPARTURE_WEIGHTS).items()
                 if fault_type in families
             },
-            max_writes=random.choice(search_tuning.WRITES),
-            floods=random.choice(search_tuning.FLOODS),
-            max_stranded=random.choice(search_tuning.STRANDED),
-            keeps_key=random.random() < search_tuning.KEEPS_KEY,
+            max_writes=random.choice(search_tuning.DIVERGING_WRITES if diverges else search_tuning.WRITES),
+            floods=0 if diverges else random.choice(search_tuning.FLOODS),
+            max_stranded=random.choice(search_tuning.DIVERGING_STRANDED if diverges else search_tuning.STRANDED),
+            keeps_key=not diverges and random.random() < search_tuning.KEEPS_KEY,
         )
         for _ in range(search_tuning.STEPS_PER_STYLE):
             scene = _scene(style, scene, servers // 2, random)

@@ -9,7 +9,6 @@ from splitbrain.nemesis import search_tuning
 from splitbrain.reports.metrics.search_cost import SearchCost
 
 from ...definition.test import Test
-from ...runner.preparation import resolve
 from .. import sizes
 from ..crash_points.planning import is_traced
 from ..search_strategy import PlannedRun, SearchState, SearchStrategy
@@ -18,19 +17,22 @@ from .run import ChurnRun
 
 
 class QuorumChurn(SearchStrategy):
+    label = "quorum churn"
     search_run = ChurnRun
 
     def applies(self, test: Test) -> bool:
         return supports_churn(test)
 
     def plan_run(self, test: Test, state: SearchState) -> PlannedRun:
-        chosen = sizes.for_churn(test, state.earlier_runs, state.fixed)
+        chosen = sizes.for_churn(test, state.variant.servers, state.fixed)
         scenes = min(search_tuning.MAX_SCENES, search_tuning.FIRST_SCENES * (state.earlier_runs + 1))
-        has_triggers = _uses_triggers(test, state.earlier_runs)
+        has_triggers = state.variant.triggers
         if has_triggers and "timeout" not in state.fixed:
             # A write to an isolated leader can be acknowledged only two elections later.
             chosen["timeout"] = search_tuning.TRIGGERED_TIMEOUT * test.timeout
-        test = with_churn_plan(replace(test, **chosen), scenes, has_triggers=has_triggers)
+        test = with_churn_plan(
+            replace(test, **chosen), scenes, has_triggers=has_triggers, diverges=state.variant.diverges
+        )
         return PlannedRun(test, SearchCost("walk", tuple(chosen.items())), tuple(sorted(state.ledger.churn_failures)))
 
     def replan(self, test: Test, stored_plan: Mapping[str, Any]) -> Test:
@@ -39,13 +41,3 @@ class QuorumChurn(SearchStrategy):
         if has_triggers and "timeout" not in sizes.explicit_sizes(test):
             test = replace(test, timeout=search_tuning.TRIGGERED_TIMEOUT * test.timeout)
         return with_churn_plan(test, search_tuning.MAX_SCENES, has_triggers=has_triggers)
-
-
-def _uses_triggers(test: Test, earlier_runs: int) -> bool:
-    """Whether this run's steps wait for elections and commits, instead of a random number of packets."""
-    if resolve(test)[0].lab:
-        return False
-    offset = earlier_runs - search_tuning.FIRST_TRIGGERED
-    return (
-        test.rules.has_walk_triggers and is_traced(test) and offset >= 0 and offset % search_tuning.TRIGGERED_EVERY == 0
-    )

@@ -105,7 +105,7 @@ def _suspects(faults: Sequence[Effect]) -> list[tuple[str, ...]]:
     previous point, and then both.
     """
     *earlier, last = (effect.place for effect in faults if effect.place)
-    if last.in_recovery and earlier and last.server in faults[-2].targets:
+    if last.in_recovery and not last.in_upgrade and earlier and last.server in faults[-2].targets:
         return [(earlier[-1].site,), (earlier[-1].site, last.site)]
     return [(last.site,)]
 

@@ -15,12 +15,11 @@ from splitbrain.nemesis.plan import Aim, Move, Outline, Plan
 from splitbrain.nemesis.search_tuning import (
     EXPENSIVE_MOVES,
     FINAL_MOVE,
-    LARGE_RUNS,
     MAX_CRASH_POINT_FAULTS,
     MAX_SHUTDOWN_FAULTS,
+    MAX_UPGRADE_FAULTS,
     MAY_REST,
     MOVE_ORDER,
-    SMALL_RUNS,
 )
 from splitbrain.nemesis.selection import allowed, is_swarm, parse
 from splitbrain.systems import large_values
@@ -50,7 +49,9 @@ FAULTS_OF_MOVE: Final[dict[Move, tuple[str, ...]]] = {
 def leaves_faults_open(test: Test) -> bool:
     """Whether the test is simulated, and leaves its faults to the search."""
     # The user has fixed the faults, the requests or the event order (`trace`), or asks for a special kind of test.
-    is_chosen = test.plan or test.schedule or test.requests or test.trace or test.upgrade or test.beyond_tolerance
+    is_chosen = test.plan or test.schedule or test.requests or test.trace or test.beyond_tolerance
+    if test.upgrade and not test.rules.rotates_search:
+        return False
     if is_chosen or not test.rules.has_aimed_runs or not runtime_kind_for(test).is_deterministic:
         return False
     return not resolve(test)[1].script  # A workload's script drives the whole run itself.
@@ -91,6 +92,8 @@ def first_aim(test: Test) -> Aim | None:
         name for name, kind in KINDS.items() if name != FILE and kind.namer and kind.family in fault_types
     )
     most = MAX_CRASH_POINT_FAULTS + (MAX_SHUTDOWN_FAULTS if FINAL_MOVE in moves else 0)
+    if test.upgrade:
+        most += MAX_UPGRADE_FAULTS
     return (
         # `kill` becomes `at_changes`, the fault before a file change. `power` becomes `at_syncs`.
         Aim(moves, kill, power, most, enlarges_values=may_enlarge, kinds=point_kinds)
@@ -99,7 +102,7 @@ def first_aim(test: Test) -> Aim | None:
     )
 
 
-def with_crash_point_plan(test: Test, initial_aim: Aim, table: CoverageTable) -> Test:
+def with_crash_point_plan(test: Test, initial_aim: Aim, table: CoverageTable, *, enlarges_values: bool = False) -> Test:
     """Give the test a plan that targets the least-tried crash points. After the first run, shuffle the moves."""
     avoided = table.avoided
     # Without kills, keep the fault types that the table disables temporarily (MAY_REST), or none would be left.
@@ -121,9 +124,7 @@ def with_crash_point_plan(test: Test, initial_aim: Aim, table: CoverageTable) ->
             postponed.discard("blackout")
         moves = [move for move in moves if move not in postponed]
 
-    # Some later runs write large values. They cost more, but reach compactions and file rotation.
-    may_enlarge = initial_aim.enlarges_values and LARGE_VALUES.name not in avoided and table.runs >= SMALL_RUNS
-    enlarges = may_enlarge and stream(test.seed, "nemesis", "values").random() < LARGE_RUNS
+    enlarges = enlarges_values and initial_aim.enlarges_values and LARGE_VALUES.name not in avoided
     tried = tuple(sorted(table.tried.items()))
     spared = tuple(sorted(table.failing))  # These points are skipped, because their failure is known.
     aim = replace(initial_aim, moves=tuple(moves), tried=tried, spared=spared, enlarges_values=enlarges)

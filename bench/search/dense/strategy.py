@@ -13,11 +13,12 @@ from .run import DenseRun
 
 
 class DenseWalks(SearchStrategy):
+    label = "dense walks"
     search_run = DenseRun
 
     def applies(self, test: Test) -> bool:
         return supports_churn(test) and supports_walks(test)
 
     def plan_run(self, test: Test, state: SearchState) -> PlannedRun:
-        chosen = sizes.for_dense_walks(test, state.earlier_runs, state.fixed)
+        chosen = sizes.with_servers(test, state.variant.servers, state.fixed)
         return PlannedRun(replace(test, **chosen), SearchCost("dense", tuple(chosen.items())))

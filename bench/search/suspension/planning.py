@@ -13,7 +13,7 @@ from splitbrain.nemesis.cluster.suspension_points import STALL
 from splitbrain.nemesis.family import Family
 from splitbrain.nemesis.plan import Outline, Plan
 from splitbrain.nemesis.planning.planner import stalls_for
-from splitbrain.nemesis.selection import is_swarm, parse
+from splitbrain.nemesis.selection import NONE, is_swarm, parse
 
 from ...definition.test import Test
 from ...runner.preparation import plan_of, resolve
@@ -33,7 +33,7 @@ def can_stall(test: Test) -> bool:
 
 
 def with_suspension_plan(test: Test, table: CoverageTable, *, ends_with_kills: bool) -> Test:
-    """The test with stalls as its only faults, apart from the kills at their ends."""
+    """The test with stalls as its only faults, apart from the kills at their ends and an upgrade."""
     tried = tuple(sorted(table.tried.items()))
     spared = tuple(sorted(table.failing))  # These points are skipped, because their failure is known.
     stalls = replace(stalls_for(test.timeout), tried=tried, spared=spared)
@@ -43,7 +43,8 @@ def with_suspension_plan(test: Test, table: CoverageTable, *, ends_with_kills: b
     if ends_with_kills and stalls.endings:
         # A higher minimum length allows fewer stalls, but each is more likely to contain a sync.
         stalls = replace(stalls, shortest=stalls.longest // 3)
-    return replace(test, plan=Plan((), Outline(test.time, backs_off=True), stalls=stalls))
+    upgrades = plan_of(replace(test, faults=NONE)).faults if test.upgrade else ()
+    return replace(test, plan=Plan(upgrades, Outline(test.time, backs_off=True), stalls=stalls))
 
 
 def with_background_stalls(test: Test) -> Test:

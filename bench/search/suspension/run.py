@@ -21,7 +21,9 @@ class SuspensionRun(SearchRun):
         result = self._record_coverage(self._run(test))
         random_test = replace(test, plan=None)
         # Fall back only if suspensions (`stalls`) were the only faults, and the random run would have none.
-        if not result.plan.faults and has_tested_little(result) and not plan_of(random_test).stalls:
+        has_only_stalls = all(fault.family == "upgrade" for fault in result.plan.faults)
+        has_only_upgraded = bool(test.upgrade) and result.grade == "valid" and not self.coverage.stalled
+        if has_only_stalls and (has_only_upgraded or has_tested_little(result)) and not plan_of(random_test).stalls:
             self._give_up(result)
             result = self._record_coverage(self._run(random_test))
         self._set_result(result)
@@ -42,7 +44,7 @@ class SuspensionRun(SearchRun):
         """Servers with one thread have no stalls, which needs no warning."""
         self._avoid(STALL)
         self.effort = replace(self.effort, kind="drawn")
-        if result.record.effects:
+        if any(effect.family != "upgrade" for effect in result.record.effects):
             self._notes.append(
                 "a run with thread suspension was inconclusive "
                 f"({truncate_text(result.record.sentence, MAX_QUOTED_CHARS)}), so the "

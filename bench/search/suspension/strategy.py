@@ -17,6 +17,7 @@ from .run import SuspensionRun
 
 
 class ThreadSuspension(SearchStrategy):
+    label = "thread suspension"
     search_run = SuspensionRun
 
     def applies(self, test: Test) -> bool:
@@ -32,7 +33,7 @@ class ThreadSuspension(SearchStrategy):
         return PlannedRun(test, SearchCost("stall", tuple(chosen.items())), tuple(sorted(points.unlocalized)))
 
     def replan(self, test: Test, stored_plan: Mapping[str, Any]) -> Test:
-        if stored_plan["faults"]:  # It was a run with random faults and a few stalls.
+        if any(fault["family"] != "upgrade" for fault in stored_plan["faults"]):  # random faults, with a few stalls
             return with_background_stalls(test)
         stalls = stored_plan["stalls"]
         ends_with_kills = bool(stalls["endings"]) and not stalls.get("after_checkpoints")

@@ -51,7 +51,7 @@ def test_explicit_operations_are_reproduced_and_disable_quorum_churn(operations)
     test = Test("paxos", operations=operations)
     assert eval(repr(test)) == test
     assert from_options(*command(test).replace("--seed 0", "").split()[3:]) == test
-    assert kinds_of(test) == ("drawn",)
+    assert kinds_of(test) == ("drawn", "hot")
 
 
 @pytest.mark.parametrize("recorded", [{"planner": 5}, {"schedule": [KILL]}])

@@ -104,8 +104,8 @@ def test_variations_expose_bugs_to_clients(bug, scene):
 def test_later_runs_also_use_the_kv_workload(faults, tmp_path):
     job = Job(test=Test("paxos", faults=faults))
     jobs = planned_jobs(job, tmp_path)
-    assert {each.test.workload for each in jobs[: search_tuning.RANDOM_RUNS_FIRST]} == {"register"}
-    assert {each.test.workload for each in jobs[search_tuning.RANDOM_RUNS_FIRST :]} == {"register", "kv"}
+    assert {each.test.workload for each in jobs[:8]} == {"register"}
+    assert {each.test.workload for each in jobs[20:]} == {"register", "kv"}
     for each in jobs:  # A campaign rebuilds the test from its row to save and shrink it.
         assert CampaignPlan(tests=(job,)).job_of(row_without_result(each, "invalid", "")).test == each.test
 

@@ -12,7 +12,7 @@ from traced import needs_tracer
 from splitbrain import CourseLab, Outline, Plan, Process, Scene, Test, Tolerance, UsageError, run, store
 from splitbrain.bench.search.churn.planning import with_churn_plan
 from splitbrain.bench.search.coverage_table import CoverageTable
-from splitbrain.bench.search.scheduler import Scheduler, kinds_of, share_of
+from splitbrain.bench.search.scheduler import Scheduler, kinds_of, rotation_of
 from splitbrain.reports.metrics.crash_points import RunCoverage
 
 pytestmark = needs_tracer
@@ -51,10 +51,9 @@ def test_a_kit_sets_the_shares(declare):
     assert strategies(declare(CourseLab(churn_share=2, suspension_share=0)), 9) == {"drawn": 3, "walk": 6}
 
 
-@pytest.mark.parametrize(("lab", "faults"), [(None, "swarm"), (CourseLab(suspension_share=0), "swarm,stall")])
-def test_other_systems_and_chosen_faults_keep_the_usual_shares(declare, lab, faults):
-    test = declare(lab, faults=faults)
-    assert {kind: share_of(kind, test) for kind in kinds_of(test)} == {"aimed": 1, "drawn": 1, "walk": 2, "stall": 1.5}
+def test_chosen_faults_keep_the_usual_shares(declare):
+    test = declare(CourseLab(suspension_share=0), faults="swarm,stall")
+    assert rotation_of(test).shares == {"aimed": 1, "drawn": 1, "walk": 2, "stall": 1.5}
 
 
 @pytest.mark.parametrize("share", [-1, "2", float("nan")])

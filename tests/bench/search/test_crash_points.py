@@ -3,7 +3,6 @@
 import dataclasses
 import json
 import re
-from itertools import count
 from pathlib import Path
 
 import pytest
@@ -241,10 +240,8 @@ def test_a_campaign_stores_and_names_the_crash_point(tmp_path, monkeypatch, caps
 
 def job_with_large_values(test):
     """An aimed job of the test for which the search has chosen large values."""
-    tests = (
-        with_crash_point_plan(replace(test, seed=seed), first_aim(test), CoverageTable(runs=2)) for seed in count(1)
-    )
-    return Job(test=next(each for each in tests if each.plan.aim.enlarges_values), localizes=True)
+    enlarged = with_crash_point_plan(test, first_aim(test), CoverageTable(runs=2), enlarges_values=True)
+    return Job(test=enlarged, localizes=True)
 
 
 def test_a_server_that_truncates_large_values_is_inconclusive_and_gets_small_ones():
@@ -255,10 +252,7 @@ def test_a_server_that_truncates_large_values_is_inconclusive_and_gets_small_one
     table = CoverageTable(runs=2)
     table.add(row.sites)
     test = store("none")
-    assert not any(
-        with_crash_point_plan(replace(test, seed=seed), first_aim(test), table).plan.aim.enlarges_values
-        for seed in range(20)
-    )
+    assert not with_crash_point_plan(test, first_aim(test), table, enlarges_values=True).plan.aim.enlarges_values
 
 
 @pytest.mark.long

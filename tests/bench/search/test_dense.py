@@ -19,7 +19,6 @@ from splitbrain.bench.search.coverage_table import CoverageTable
 from splitbrain.bench.search.scheduler import Scheduler, kinds_of
 from splitbrain.bench.shrinking.regression_test import regression_test_source
 from splitbrain.bench.shrinking.shrinker import shrink
-from splitbrain.nemesis import search_tuning
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.search_cost import SearchCost
 from splitbrain.reports.model.pass_rule import permits_pass
@@ -44,17 +43,17 @@ def planned_sizes(test, fixed=(), avoided=()):
     scheduler, sizes = Scheduler(test, kinds_of(test), CoverageTable(), fixed), defaultdict(set)
     for number in range(70):
         planned = scheduler.next_test(number, test)
-        assert planned.test == test or number >= search_tuning.RANDOM_RUNS_FIRST
+        assert planned.test == test or planned.effort.kind == "hot" or number >= 20
         assert planned.needs_search_run or planned.test == test  # A chosen size needs its control runs.
         sizes[planned.effort.kind].add(planned.test.servers)
         scheduler.learn(number, 3000 if planned.effort.kind == "dense" else 500, RunCoverage(avoided=avoided))
     return sizes
 
 
-def test_a_search_mixes_three_strategies_and_varies_their_sizes():
+def test_a_search_mixes_four_strategies_and_varies_their_sizes():
     test = Test("primary_backup")
-    assert planned_sizes(test) == {"drawn": {3, 5}, "walk": {3, 4, 5}, "dense": {3, 4, 5}}
-    unchanged = {"drawn": {3}, "walk": {3}, "dense": {3}}
+    assert planned_sizes(test) == {"drawn": {3, 5}, "walk": {3, 4, 5}, "dense": {3, 4, 5}, "hot": {3}}
+    unchanged = {"drawn": {3}, "walk": {3}, "dense": {3}, "hot": {3}}
     assert planned_sizes(test, fixed=["servers"]) == planned_sizes(test, avoided=("servers",)) == unchanged
 
 

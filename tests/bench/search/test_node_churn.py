@@ -14,7 +14,6 @@ from splitbrain.bench.search.scheduler import Scheduler, kinds_of
 from splitbrain.bench.shrinking.regression_test import regression_test_source
 from splitbrain.bench.shrinking.shrinker import shrink
 from splitbrain.bench.storage.run_directory import read_record
-from splitbrain.nemesis import search_tuning
 from splitbrain.nemesis.injection.packet_count import PacketCount
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.search_cost import SearchCost
@@ -50,16 +49,18 @@ def test_a_churn_step_ends_on_a_message_from_a_handler(ending, counted):
 def test_a_search_starts_with_plain_seeds_and_then_adds_churn_of_several_sizes():
     test = Test("paxos", seed=1, planner=8)
     tests = planned_tests(test, 50)
-    assert tests[: search_tuning.RANDOM_RUNS_FIRST] == [test] * search_tuning.RANDOM_RUNS_FIRST
-    later = tests[search_tuning.RANDOM_RUNS_FIRST :]
+    assert tests[:20] == [test] * 20
+    later = tests[20:]
     assert {each.servers for each in later if each.plan} == {3, 4, 5}
     assert {each for each in later if not each.plan} == {test}
     assert {each.servers for each in planned_tests(test, 30, fixed=["servers"])} == {test.servers}
 
 
 @pytest.mark.parametrize("options", [{"planner": 5}, {"faults": "kill"}, {"operations": 30}, {"servers": 2}])
-def test_options_incompatible_with_churn_leave_only_random_faults(options):
-    assert kinds_of(Test("paxos", **options)) == ("drawn",)
+def test_options_incompatible_with_churn_disable_it(options):
+    assert kinds_of(Test("paxos", **options)) == (
+        ("drawn", "hot") if {"operations", "servers"} & {*options} else ("drawn",)
+    )
 
 
 def test_churn_uses_only_the_requested_faults():

@@ -22,7 +22,7 @@ from splitbrain.reports.metrics.crash_points import RunCoverage
 STORE = "compacting_store:system"
 JOB = Job(test=Test(STORE, world="simulated"))
 CLUSTER = Job(test=Test("etcd", world="simulated"))
-WORK = {"aimed": 500, "drawn": 2000, "walk": 1000, "stall": 1000}
+WORK = {"aimed": 500, "drawn": 2000, "walk": 1000, "stall": 1000, "hot": 500}
 
 
 def new_sites(job):
@@ -106,22 +106,62 @@ def test_idle_workers_start_independent_runs_and_a_resumed_campaign_fills_the_ga
 
 def test_strategies_get_their_shares_and_start_with_short_runs(tmp_path):
     jobs = search(tmp_path)
-    assert [job.effort.kind for job in jobs[:4]] == ["aimed", "drawn", "walk", "stall"]
-    assert shares(jobs) == pytest.approx([2 / 11, 2 / 11, 4 / 11, 3 / 11], abs=0.04)
+    assert shares(jobs) == pytest.approx([0.10, 0.10, 0.62, 0.15, 0.03], abs=0.04)
     assert [len(test.plan.walk) for test in of_kind(jobs, "walk")[:6]] == [14, 28, 42, 56, 70, 70]
-    assert [test.operations for test in of_kind(jobs, "drawn")[:4]] == [400, 800, 1200, CLUSTER.test.operations]
+    assert [test.operations for test in of_kind(jobs, "drawn")[:2]] == [400, 800]
+
+
+@pytest.mark.parametrize("seed", [0, 1, 2])
+@pytest.mark.parametrize("upgrade", ["", "/bin/sh:/bin/sh"])
+def test_the_first_ten_runs_try_every_strategy_and_setting(tmp_path, seed, upgrade):
+    jobs = search(tmp_path, seeds=10, job=Job(test=Test("routing_stores:tuned", seed=seed, upgrade=upgrade)))
+    options = [dict(job.test.options) for job in jobs]
+    low_knobs = {"".join(name for name in "ab" if int(each.get(name, 1000)) <= 10) for each in options}
+    assert {job.effort.kind for job in jobs} == {"aimed", "drawn", "walk", "stall", "hot"}
+    assert {job.test.workload for job in jobs} == {"register", "kv"}
+    assert low_knobs == {"", "a", "b", "ab"}
+    assert {"values": "large"} in options
+
+
+def test_a_store_without_cas_gets_large_values_too(tmp_path):
+    jobs = search(tmp_path, seeds=10, job=Job(test=Test("routing_stores:system")))
+    assert {(job.test.workload, job.test.options) for job in jobs} == {
+        ("kv", ()),
+        ("read_write", (("values", "large"),)),
+    }
+
+
+def test_an_option_of_the_workload_keeps_that_workload(tmp_path):
+    jobs = search(tmp_path, seeds=10, job=Job(test=Test("routing_stores:tuned", options={"values": "large"})))
+    assert {job.test.workload for job in jobs} == {"register"}
+
+
+def test_random_faults_that_replace_thread_suspension_count_as_their_run(tmp_path):
+    def sites(job):
+        return RunCoverage(avoided=("stall",) * (job.effort.kind == "stall"), has_sites=True)
+
+    kinds = Counter(job.effort.kind for job in search(tmp_path, Workers(sites=sites), 12))
+    assert (kinds["stall"], kinds["drawn"]) == (1, 0)
+
+
+def test_planner_9_keeps_its_schedule(tmp_path):
+    former = Job(test=replace(CLUSTER.test, planner=9))
+    jobs = search(tmp_path, job=former)
+    assert [job.effort.kind for job in jobs[:4]] == ["aimed", "drawn", "walk", "stall"]
+    assert shares(jobs) == pytest.approx([2 / 11, 2 / 11, 4 / 11, 3 / 11, 0], abs=0.04)
+    assert [test.operations for test in of_kind(jobs, "drawn")[:4]] == [400, 800, 1200, former.test.operations]
 
 
 def test_crash_point_runs_without_new_sites_get_a_smaller_share(tmp_path):
-    jobs = search(tmp_path, Workers(sites=lambda _: RunCoverage(tried=("common",), has_sites=True)))
-    assert shares(jobs) == pytest.approx([0.07, 0.21, 0.41, 0.31], abs=0.05)
+    jobs = search(tmp_path, Workers(sites=lambda _: RunCoverage(tried=("common",), has_sites=True)), 80)
+    assert shares(jobs) == pytest.approx([0.04, 0.11, 0.66, 0.16, 0.03], abs=0.03)
 
 
 @pytest.mark.parametrize(
     ("given", "kinds"),
     [
         ({"servers": 1}, {"aimed", "drawn", "stall"}),
-        ({"clients": 2}, {"aimed", "drawn", "stall"}),
+        ({"clients": 2}, {"aimed", "drawn", "stall", "hot"}),
         ({"faults": "kill,pause"}, {"aimed", "drawn"}),
         ({"faults": "partition"}, {"walk", "drawn"}),
     ],
@@ -138,7 +178,7 @@ def test_untried_crash_points_of_a_single_server_are_tried_even_if_random_runs_a
     jobs = search(
         tmp_path, Workers(sites=lambda _: RunCoverage(untried=6, has_sites=True, avoided=("stall",))), 12, JOB
     )
-    assert [job.effort.kind for job in jobs] == ["aimed", "drawn"] * 6
+    assert len(of_kind(jobs, "aimed")) >= 6
     assert jobs[2].test.plan.aim.moves[0] == "blackout"
 
 
@@ -147,13 +187,13 @@ def test_suspensions_track_their_points_end_in_kills_and_join_random_runs(tmp_pa
     def sites(job):
         return RunCoverage(stalled=("stall: in f",) * (job.effort.kind == "stall"), has_sites=True)
 
-    jobs = search(tmp_path, Workers(sites=sites))
+    jobs = search(tmp_path, Workers(sites=sites), job=JOB)
     rules = [test.plan.stalls for test in of_kind(jobs, "stall")]
     assert all(each.endings for each in rules)
     assert [each.after_checkpoints for each in rules[:5]] == [True, False, True, False, True]
     assert [bool(test.plan and test.plan.faults) for test in of_kind(jobs, "drawn")[:4]] == [False, False, True, False]
-    later = search(tmp_path, seeds=4)
-    assert later[3].test.plan.stalls.tried == (("stall: in f", len(rules)),)
+    later = search(tmp_path, seeds=2, job=JOB)
+    assert later[1].test.plan.stalls.tried == (("stall: in f", len(rules)),)
     assert not later[0].test.plan.aim.tried
 
 
@@ -165,7 +205,7 @@ def test_crash_point_injection_stops_early_for_a_program_without_files(tmp_path)
 def test_later_churn_has_five_servers_unless_that_is_fixed_or_has_failed(tmp_path):
     def sizes(job=CLUSTER, avoided=()):
         jobs = search(tmp_path, Workers(sites=lambda _: RunCoverage(avoided=avoided)), 20, job)
-        return [(test.servers, test.clients, test.keys) for test in of_kind(jobs, "walk")[4:6]]
+        return [(test.servers, test.clients, test.keys) for test in of_kind(jobs, "walk")[5:7]]
 
     assert sizes() == [(3, 6, 16), (5, 10, 16)]
     assert sizes(replace(CLUSTER, fixed=("servers", "keys"))) == [(3, 6, 5)] * 2
@@ -176,12 +216,13 @@ def test_later_churn_has_five_servers_unless_that_is_fixed_or_has_failed(tmp_pat
 @pytest.mark.slow
 def test_later_churn_has_triggers_and_a_longer_timeout_unless_that_is_fixed(tmp_path):
     def walks(job):
-        tests = of_kind(search(tmp_path, seeds=20, job=job), "walk")[2:4]
+        tests = of_kind(search(tmp_path, seeds=20, job=job), "walk")[:2]
         return [(test.plan.walk[0].ends_at, test.timeout // job.test.timeout) for test in tests]
 
     assert walks(CLUSTER) == [("packets", 1), ("response", 5)]
     assert walks(replace(CLUSTER, fixed=("timeout",))) == [("packets", 1), ("response", 1)]
-    assert walks(Job(test=replace(CLUSTER.test, planner=5))) == [("packets", 1)] * 2
+    earlier = search(tmp_path, seeds=20, job=Job(test=replace(CLUSTER.test, planner=5)))
+    assert {test.plan.walk[0].ends_at for test in of_kind(earlier, "walk")} == {"packets"}
 
 
 def test_a_row_gives_the_test_that_was_run(tmp_path):
@@ -204,12 +245,14 @@ def test_search_coverage_persists_across_searches(tmp_path):
 
 def test_a_pass_says_what_was_tried(tmp_path):
     tally = Tally()
-    search(tmp_path, workers := Workers(), 3)
+    search(tmp_path, workers := Workers(), 7)
     for row in workers.rows:
         tally.add(row)
     assert [line.text for line in totals(tally)] == [
-        "etcd: 1 crash-point run stopped servers at 6 of 6 crash points; "
-        "1 run tested 14 quorum changes; "
+        "etcd: 2 crash-point runs stopped servers at 11 of 11 crash points; "
+        "2 runs tested 42 quorum changes; "
+        "1 run suspended threads at 0 locations; "
+        "1 run had a hot key; "
         "1 run had random faults"
     ]
 

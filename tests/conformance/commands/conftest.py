@@ -3,6 +3,7 @@
 import shutil
 import subprocess
 import sys
+from dataclasses import replace
 from importlib import import_module
 from itertools import count
 from pathlib import Path
@@ -12,7 +13,8 @@ from made_up_runs import run_campaigns_in_process
 
 from splitbrain import ContractError, UsageError
 from splitbrain.bench.runtimes.tracer.self_test import tracer_unavailable_reason
-from splitbrain.bench.search.crash_points import planning
+from splitbrain.bench.search import rotation
+from splitbrain.bench.search.rotation import RANDOM, Variant
 from splitbrain.nemesis import search_tuning
 
 HERE = Path(__file__).parent
@@ -71,10 +73,10 @@ def observed_failures(monkeypatch):
 
 def _search_early(trigger, monkeypatch):
     """Let the first runs of a search make the choices that it otherwise makes after dozens of runs."""
-    monkeypatch.setattr(search_tuning, "RANDOM_RUNS_FIRST", 0)
     monkeypatch.setattr(search_tuning, "NODE_CHURN_EVERY", 1)
     monkeypatch.setattr(search_tuning, "DENSE_EVERY", 1)
-    monkeypatch.setattr(search_tuning, "NODE_SERVERS", (5, 3))
-    monkeypatch.setattr(search_tuning, "SMALL_CHURN_RUNS", 0)
-    monkeypatch.setattr(planning, "SMALL_RUNS", 0)
-    monkeypatch.setattr(planning, "LARGE_RUNS", trigger == "value")
+    churn = Variant("walk", servers=5)
+    of_stores = (Variant("aimed", large_values=trigger == "value"), RANDOM, churn)
+    of_nodes = (Variant("drawn", servers=5), churn)
+    monkeypatch.setattr(rotation, "STORES", replace(rotation.STORES, first=of_stores))
+    monkeypatch.setattr(rotation, "NODES", replace(rotation.NODES, opening=(), first=of_nodes))

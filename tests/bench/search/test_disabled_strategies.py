@@ -1,0 +1,39 @@
+"""A search names each option that costs it a strategy."""
+
+import pytest
+
+from splitbrain import Test
+from splitbrain.bench.search.disabled_strategies import disabled_strategy_notes
+
+STORE = "routing_stores:system"
+ALL = "crash-point injection, quorum churn, thread suspension and hot-key runs"
+
+
+@pytest.mark.parametrize(
+    ("system", "options", "notes"),
+    [
+        ("paxos", {}, []),
+        ("ping_pong", {"time": "1s"}, []),
+        ("paxos", {"time": "1s"}, ["--time disables quorum churn and dense walks"]),
+        ("paxos", {"operations": 100}, ["--operations disables quorum churn and dense walks"]),
+        (STORE, {"time": "1s", "upgrade": "/bin/sh:/bin/sh"}, []),
+        (
+            STORE,
+            {"planner": 9, "upgrade": "/bin/sh:/bin/sh"},
+            ["--upgrade disables crash-point injection, quorum churn and thread suspension"],
+        ),
+        (STORE, {"servers": 2, "rate": 5}, ["--servers disables quorum churn", "--rate disables hot-key runs"]),
+        (STORE, {"faults": "none"}, [f"--faults disables {ALL}"]),
+        (STORE, {"beyond_tolerance": True}, [f"--beyond-tolerance disables {ALL}"]),
+        (STORE, {"mode": "real", "network": "loopback"}, [f"real mode disables {ALL}"]),
+    ],
+)
+def test_notes(system, options, notes):
+    assert disabled_strategy_notes(Test(system, **options)) == notes
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("command", "has_note"), [("run --until-failure", True), ("campaign", True), ("run", False)])
+def test_only_searches_print_them(command, has_note, cli, in_tmp_path):
+    result = cli(f"{command} paxos --faults none --seeds 2 -j1")
+    assert ("note: --faults disables" in result.output) == has_note

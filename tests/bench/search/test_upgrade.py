@@ -1,0 +1,70 @@
+"""Every strategy upgrades all servers, and crash points interrupt a migration."""
+
+from collections import Counter
+from pathlib import Path
+from shutil import copy, which
+
+import migrating_store
+import pytest
+from traced import needs_tracer, require
+
+from splitbrain import Test, run
+from splitbrain.bench.campaign.execution.job import Job, run_job
+from splitbrain.bench.search.churn.planning import with_churn_plan
+from splitbrain.bench.search.coverage_table import CoverageTable
+from splitbrain.bench.search.crash_points.planning import first_aim, with_crash_point_plan
+from splitbrain.bench.search.hot_key import with_hot_key
+from splitbrain.bench.search.suspension.planning import with_suspension_plan
+
+pytestmark = [needs_tracer, pytest.mark.slow]
+
+SERVER = Path(migrating_store.__file__).with_name("migrating_server.py")
+SITE = "create new.log > write1 new.log"
+PLANNERS = {
+    "aimed": lambda test: with_crash_point_plan(test, first_aim(test), CoverageTable()),
+    "walk": lambda test: with_churn_plan(test, 6),
+    "stall": lambda test: with_suspension_plan(test, CoverageTable(), ends_with_kills=False),
+    "hot": with_hot_key,
+}
+
+
+@pytest.fixture
+def upgraded(tmp_path):
+    upgrade = f"{SERVER}:{copy(SERVER, tmp_path / 'new.py')}"
+    return lambda migration: Test(
+        "migrating_store:system",
+        upgrade=upgrade,
+        options={"migration": migration},
+        seed=1,
+        time="6s",
+        faults="kill,stall",
+    )
+
+
+@pytest.mark.sample
+def test_one_run_finds_an_interrupted_migration_whose_points_were_tried_elsewhere(upgraded):
+    test, table = upgraded("lossy"), CoverageTable(Counter({SITE: 50, "a": 1, "b": 1}))
+    row = run_job(Job(test=with_crash_point_plan(test, first_aim(test), table), localizes=True))
+    assert (row.grade, row.sites.blamed) == ("invalid", (SITE,))
+    assert f"{SITE} (upgrade)" in row.sites.tried
+
+
+def test_a_correct_migration_survives_repeated_interruptions(upgraded):
+    result = run(PLANNERS["aimed"](upgraded("correct")))
+    assert result.grade == "valid"
+    assert sum(effect.place.in_upgrade for effect in result.record.effects if effect.place) >= 3
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("kind", PLANNERS)
+def test_each_strategy_upgrades_all_servers(kind):
+    require("etcd")
+    result = run(
+        PLANNERS[kind](
+            Test("etcd", mode="simulated", upgrade=f"{which('etcd')}:{which('etcd')}", seed=1, operations=400)
+        )
+    )
+    upgrades = [effect.targets for effect in result.record.effects if effect.family == "upgrade"]
+    assert result.grade == "valid"
+    assert sorted(upgrades) == [("n1",), ("n2",), ("n3",)]
+    assert len(result.record.tested.episodes) > 1
