@@ -117,6 +117,8 @@ def _alternative_names(model: Model, evidence: Sequence[Evidence]) -> Sequence[s
     kind = model.name.partition(":")[0]
     if kind in WEAKER_MODELS:
         return [name for name in WEAKER_MODELS[kind] if name != model.name]
+    if kind == "semaphore" and ":" in model.name:
+        return [] if "anybody" in model.name else [f"{model.name},anybody"]
     if kind == "bank":
         separator = "," if ":" in model.name else ":"
         return [] if "overdraft" in model.name else [f"{model.name}{separator}overdraft"]

@@ -82,10 +82,11 @@ def _build_lock(text: str, make: Callable[[], Model], anybody: Callable[[], Mode
 def build_semaphore(text: str) -> Model:
     """Build a semaphore from its argument: the number of permits, optionally followed by lock options."""
     number, comma, words = text.partition(",")
-    if not number.isdecimal() or not int(number):
+    if not number.isdecimal() or not (int(number) or "anybody" in words.split(",")):
         raise UsageError("a semaphore needs a number of permits, as in semaphore:2")
     make = partial(resolve(".locks:semaphore", __package__), int(number))
-    return _build_lock(words, make) if comma else make()
+    anybody = partial(resolve(".locks:semaphore_of_anybody", __package__), int(number))
+    return _build_lock(words, make, anybody) if comma else make()
 
 
 class ModelKind(Struct, frozen=True):

@@ -86,6 +86,25 @@ def semaphore(permits: int) -> Model:
     return _owned_lock_model("semaphore", (), step, format_state, "N permits; acquire takes one and release returns it")
 
 
+def semaphore_of_anybody(permits: int) -> Model:
+    """Return the model of a counting semaphore: a release by any process adds a permit, even beyond `permits`."""
+
+    def step(state: State, operation: Operation) -> tuple[Step, ...]:
+        free = cast(int, state) + (1 if operation.f == "release" else -1)
+        return ((ANY, free),) if free >= 0 else ()
+
+    return Model(
+        name=f"semaphore:{permits},anybody",
+        functions=LOCK_OPERATIONS,
+        initial=permits,
+        step=step,
+        adapt=lock_names.by_name,
+        anomaly=anomaly,
+        describe=describe,
+        describe_state=lambda free: f"{free} free",
+    )
+
+
 def unknown_semaphore() -> Model:
     """Return a placeholder model that raises UsageError when used, because the number of permits is missing."""
 

@@ -54,6 +54,7 @@ PERMISSIVE_MODELS = {
     "total-queue": [containers.UNORDERED_QUEUE, containers.DRAINED_QUEUE],
     "total-queue:redelivery": [containers.UNORDERED_QUEUE],
     "mutex:anybody": [locks.MUTEX],
+    "semaphore:2,anybody": [locks.SEMAPHORE],
     "fenced-mutex": _FENCED_LOCKS,
     "lock": [locks.MUTEX, *_FENCED_LOCKS],
     "lock:leases": _FENCED_LOCKS,

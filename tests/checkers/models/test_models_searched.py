@@ -17,7 +17,7 @@ from splitbrain.checkers.verdict import Validity
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Outcome, Value
 
-LOCKS = ("mutex:anybody", "reentrant-mutex", "semaphore:2", "fenced-mutex")
+LOCKS = ("mutex:anybody", "reentrant-mutex", "semaphore:2", "semaphore:1,anybody", "fenced-mutex")
 
 
 def compare_with_oracle(model: Model, operations: list[Operation]) -> bool:
