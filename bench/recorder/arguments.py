@@ -16,7 +16,8 @@ from .snapshots import Snapshot, Snapshots
 from .specification import INPUT_COUNTS, Specification, is_among
 
 _WAITING: Final = words("timeout block blocking retry")
-_EXPIRY: Final = words("ttl expire expires ex px")
+_EXPIRY: Final = words("ttl expire expires expiry expiration ex px")
+_AMOUNTS: Final = words("amount amt by count decrement delta diff inc incr increment n num number step v val value x")
 _ANY_ARGUMENTS: Final = signature(lambda *_args, **_kwargs: None)
 
 
@@ -26,6 +27,8 @@ class Arguments(Struct, frozen=True):
     key: Snapshot | None
     inputs: list[Snapshot]
     default: Snapshot | None = None
+    guessed_amount: str = ""
+    """The argument that was taken for a counter's amount only because of its position, if that matters."""
 
 
 class _Argument(Struct, frozen=True):
@@ -57,7 +60,8 @@ class ArgumentReader:
             return Arguments(key, [*map(_with_keyword, arguments)])
 
         count = INPUT_COUNTS[f]
-        inputs = [argument for argument in arguments if not argument.is_extra_keyword][:count]
+        candidates = [argument for argument in arguments if not argument.is_extra_keyword]
+        inputs = _inputs(f, candidates)
         if len(inputs) < count and f not in COUNTER_OPS:
             advice = "omit keyed=True if the first one is not a key" if key else "use record() to state them"
             raise UsageError(f"{call.name}() has too few arguments for the operation {f}: {advice}")
@@ -69,12 +73,13 @@ class ArgumentReader:
                 default = option.snapshot
             elif not option.is_default and not any(option is each for each in inputs):
                 self._require_harmless(call, option)
-        return Arguments(key, [argument.snapshot for argument in inputs], default)
+        guess = _guessed_amount(f, inputs[0], candidates) if inputs and call.method else ""
+        return Arguments(key, [argument.snapshot for argument in inputs], default, guess)
 
     def _require_harmless(self, call: Call, option: _Argument) -> None:
         """An option such as `nx=True` changes the meaning of a call, so ignoring it could cause a false alarm."""
         advice = "state the operation with record(), or verify with your own model"
-        if option.name in _EXPIRY:
+        if _is_expiry(option):
             if self._specification.evicts is not None:
                 return
             advice = "pass evicts=True to Recorder, or evicts=False if nothing expires during the test"
@@ -121,6 +126,28 @@ def history_key(key: Snapshot | None) -> Value:
     if isinstance(value, bool | float):
         return int(value) if value == int(value) else f"<float {value}>"
     return value
+
+
+def _is_expiry(argument: _Argument) -> bool:
+    """Match names such as `ttl`, `ttl_seconds` and `expires_in`."""
+    return argument.name.partition("_")[0] in _EXPIRY
+
+
+def _inputs(f: str, candidates: list[_Argument]) -> list[_Argument]:
+    """Take the first arguments. An expiry is one only if the operation has no other, as in `set_ttl(key, ttl)`."""
+    count = INPUT_COUNTS[f]
+    inputs = [argument for argument in candidates if not _is_expiry(argument)][:count]
+    are_plausible = len(inputs) == count and all(not each.is_default or each.name in _AMOUNTS for each in inputs)
+    return inputs if are_plausible or f in COUNTER_OPS else candidates[:count]
+
+
+def _guessed_amount(f: str, argument: _Argument, candidates: list[_Argument]) -> str:
+    is_only_operand = len(candidates) == 1 and not argument.is_default and not _is_expiry(argument)
+    if f not in COUNTER_OPS and (f != "add" or is_only_operand):
+        return ""
+    if argument.name in _AMOUNTS or argument.snapshot.value in (None, 1):  # Without an amount, it is 1 too.
+        return ""
+    return argument.name or repr(argument.snapshot.value)
 
 
 def _with_keyword(argument: _Argument) -> Snapshot:

@@ -10,11 +10,12 @@ from typing import Final
 
 from splitbrain.checkers.models.counters import change
 from splitbrain.checkers.models.values import format_model_value, on_key
-from splitbrain.histories.formats.vocabulary import COMPARING, COUNTER_OPS, MUTATING_OPS
+from splitbrain.histories.formats.vocabulary import COMPARING, COUNTER_OPS, MUTATING_OPS, READ_ONLY_OPS
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
 from .arguments import history_key
+from .call_log import Call
 from .snapshots import Snapshot
 from .translation import RETURNING_VALUES, Translation
 
@@ -39,6 +40,34 @@ def unobserved_updates(history: History) -> str:
             if is_later_read or operation.output is not None or operation.f == "acquire":
                 return ""
     return "no call observed an update: read the object at the end" if updates else "no update succeeded"
+
+
+def has_conflicting_overlap(translation: Translation, history: History) -> bool:
+    """Return whether an update overlapped another call on its key."""
+    model = translation.specification.own_model
+    operations = dict(zip(translation.arguments, history, strict=True))
+    calls, updates = Counter[Value](), Counter[Value]()  # those in progress, by key
+    for event in translation.events:
+        call = event if isinstance(event, Call) else event.call
+        key = model.partition(operations[call]) if model else operations[call].key
+        is_update = translation.names[call.name] not in READ_ONLY_OPS
+        if event is call and (updates[key] or (is_update and calls[key])):
+            return True
+        difference = 1 if event is call else -1
+        calls[key] += difference
+        updates[key] += difference * is_update
+    return False
+
+
+def guessed_amount(translation: Translation, culprit: Operation) -> str:
+    """Test whether the culprit's counter was updated with an argument that may not be an amount."""
+    for call, arguments in translation.arguments.items():
+        if translation.has_sums and arguments.guessed_amount and history_key(arguments.key) == culprit.key:
+            return (
+                f"the argument {arguments.guessed_amount} of {call.name}() may not be the amount: name the parameter "
+                "`amount` if it is, or state the operation with record()"
+            )
+    return ""
 
 
 def unchecked_results(translation: Translation, history: History) -> Iterator[str]:

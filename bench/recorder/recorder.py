@@ -2,12 +2,13 @@
 
 import operator
 import os
+import sys
 import warnings
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from contextvars import ContextVar
 from dataclasses import dataclass, replace
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
 from types import MethodType
 from typing import Any, Final, NoReturn
@@ -24,11 +25,15 @@ from splitbrain.support.units import Duration
 from ..checking.check import chosen_model, operation_names
 from .attributes import has_attribute, optional_attribute
 from .call_log import CallLog
+from .guards import may_return_guard
+from .locks import with_standard_handovers
 from .saving import model_argument
+from .shaking import Shaker
 from .snapshots import Snapshot
 from .specification import STANDARD_QUEUES, Specification
 from .translation import Translation
 from .verification import Verification
+from .waits import settle, stuck_stacks, stuck_summary
 
 __unittest = True  # leaves this module out of the tracebacks of unittest
 
@@ -46,9 +51,9 @@ _ENCLOSING_BLOCKS: Final = ContextVar[tuple[Block, ...]]("enclosing_blocks", def
 class Recorder:
     """Wraps an object, and records the method calls of threads and asyncio tasks: `Recorder(Cache(), keyed=True)`.
 
-    `verify(model=None, budget=None, runs_dir="runs")` asserts that the calls are linearizable, and
-    `with record(name, *args) as call` records any other operation. An exception, a cancellation or an unfinished call
-    is an unknown outcome. No lock is held during a call.
+    `verify(model=None, budget=None, runs_dir="runs", allow_open=False)` asserts that the calls are linearizable, and
+    that none is stuck or raised an unexpected exception. `with record(name, *args) as call` records any other
+    operation. No lock is held during a call.
 
     Args:
         target: The object under test. It is optional if you only use `record`.
@@ -56,8 +61,10 @@ class Recorder:
         f: The model's operation for each unusual method name, as in `{"save": "write"}`. None ignores a method.
         missing: The exceptions or results that mean a missing key or an empty queue, such as `KeyError` or `-1`.
         failed: The exceptions or results that mean that an update had no effect, such as `queue.Full` or `False`.
+        unknown: The exceptions after which a call may or may not have taken effect, such as `TimeoutError`.
         initial: The initial value, a list of elements, or a dictionary with one of those per key. None means empty.
         evicts: Whether keys may disappear at any time, as in a cache with a size limit.
+        shake: Whether to pause threads briefly at random points inside and between their calls, so that races occur.
     """
 
     def __init__(
@@ -68,15 +75,19 @@ class Recorder:
         f: Mapping[str, str | None] | None = None,
         missing: object = (),
         failed: object = (),
+        unknown: object = (),
         initial: object = ...,
         evicts: bool | None = None,
+        shake: bool = True,
     ) -> None:
         self.__target: Any = target
-        self.__log = CallLog(target)
         self.__open_blocks: set[Block] = set()
         names = operation_names(f)
+        self.__log = CallLog(target, Shaker(shake), cache(partial(may_return_guard, target, names, keyed)))
         contents = _initial_contents(initial, keyed, self.__log.snapshots.take)
-        self.__specification = Specification(keyed, names, _as_tuple(missing), _as_tuple(failed), contents, evicts)
+        self.__specification = Specification(
+            keyed, names, _as_tuple(missing), _as_tuple(failed), _as_tuple(unknown), contents, evicts
+        )
         # Guessing which `verify` is meant could skip the check. These attributes hide the recorder's own methods.
         for name in ("verify", "record"):
             if callable(optional_attribute(target, name)):
@@ -89,22 +100,28 @@ class Recorder:
         budget: Budget | Duration | None = None,
         *,
         runs_dir: str | os.PathLike[str] = "runs",
+        allow_open: bool = False,
     ) -> History:
         """Assert that the calls so far are linearizable, and return their history.
 
         Raises AssertionError for a violation or an inconclusive check, and saves the history in `runs_dir`. Raises
-        UsageError if a call has no meaning in the model. `model` and `budget` are as in `splitbrain.check`.
+        UsageError if a call has no meaning in the model. `model` and `budget` are as in `splitbrain.check`. A call
+        that has not returned fails the check, unless the model explains its wait or `allow_open` is true.
         """
         __tracebackhide__ = True
         if model is None:
             model = STANDARD_QUEUES.get(type(self.__target))
         try:
             specification = replace(self.__specification, model=chosen_model(model))
-            translation = Translation(self.__log.events.copy(), specification, self.__log.snapshots)
-            verification = Verification(self.__target, translation, model_argument(model), budget_of(budget))
+            translate, limits = partial(self.__translate, specification), budget_of(budget)
+            translation, stuck = (translate(), []) if allow_open else settle(translate, self.__target, limits)
+            stuck_report = [stuck_summary(stuck), *stuck_stacks(stuck, self.__log)] if stuck else []
+            used = translation.specification.model
+            option = used.name if used and used is not specification.model else model_argument(model)
+            verification = Verification(self.__target, translation, option, limits)
         except UsageError as error:
             raise error.with_traceback(None) from None  # Drops Splitbrain's frames.
-        if lines := verification.failure(Path(runs_dir)):
+        if lines := verification.failure(Path(runs_dir), stuck_report):
             raise AssertionError(for_stdout("\n".join(map(printable, "\n".join(lines).split("\n")))))
         for warning in verification.warnings():
             warnings.warn(warning, stacklevel=2)
@@ -122,10 +139,8 @@ class Recorder:
         _ENCLOSING_BLOCKS.set((*enclosing, block))
         self.__open_blocks.add(block)
         try:
-            yield block
-        except BaseException as error:
-            log.ended(call, type(error))
-            raise
+            with log.running(call, sys._getframe(2)):  # the frame of the `with` statement
+                yield block
         finally:
             self.__open_blocks.remove(block)  # A task that was started inside the block may outlive it.
             _ENCLOSING_BLOCKS.set(enclosing)
@@ -186,6 +201,10 @@ class Recorder:
 
     def __repr__(self) -> str:
         return f"<Recorder of {type(self.__target).__name__}>"
+
+    def __translate(self, specification: Specification) -> Translation:
+        translation = Translation(self.__log.events(), specification, self.__log.snapshots)
+        return with_standard_handovers(translation, self.__target)
 
     def __apply(self, name: str, function: Callable[..., object], *args: object) -> Any:
         return self.__invoke(name, MethodType(function, self.__target), *args)

@@ -30,6 +30,8 @@ class Snapshot(Struct, frozen=True):
 NOTHING: Final = Snapshot(None, None)
 TARGET: Final = Snapshot(None, None)
 """The result of a method that returns its own object, as for chained calls."""
+GUARD: Final = Snapshot(None, None)
+"""The result of an acquire that returned a guard (guards.py)."""
 
 
 class Snapshots:

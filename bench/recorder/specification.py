@@ -56,11 +56,14 @@ class Specification:
     names: Mapping[str, str]
     missing: tuple[object, ...]
     failed: tuple[object, ...]
+    unknown: tuple[object, ...]
     initial: tuple[tuple[Snapshot | None, Snapshot], ...] | None
     evicts: bool | None
     model: Model | Checker | None = None
 
     def __post_init__(self) -> None:
+        if not all(isinstance(each, type) and issubclass(each, BaseException) for each in self.unknown):
+            raise UsageError("unknown= takes exception classes, as in Recorder(client, unknown=TimeoutError)")
         if not self.own_model and self.model_kind in _UNSUPPORTED_MODELS:
             raise UsageError(f"Recorder does not support the model {self.model_kind}: verify with your own Model")
         has_results = not all(isinstance(each, type) for each in (*self.missing, *self.failed))
@@ -79,14 +82,25 @@ class Specification:
         """The model's name without its argument, or "" if the model will be inferred."""
         return self.model.name.partition(":")[0] if self.model else ""
 
+    @property
+    def model_options(self) -> list[str]:
+        """The parts of a lock model's argument, as in `semaphore:2,anybody`."""
+        argument = self.model.name.partition(":")[2] if self.model else ""
+        return argument.split(",") if argument else []
+
+    @property
+    def permits(self) -> int:
+        """The number of callers that may hold the lock at once."""
+        return int(self.model_options[0]) if self.model_kind == "semaphore" and self.model_options else 1
+
     def operations(self, methods: Set[str]) -> dict[str, str]:
         """Map each checked method to its operation. Raises UsageError for a method that may change data unnoticed."""
         names = {method: self.names.get(method, method) for method in sorted(methods)}
-        aliases = {} if self.own_model else self._aliases({*map(_standard_name, names.values())})
+        aliases = {} if self.own_model else self._aliases({*map(standard_name, names.values())})
         supported = self.own_model.functions if self.own_model else {*INPUT_COUNTS} - {"contains"} | {*aliases.values()}
         operations = {}
         for method, name in names.items():
-            standard = _standard_name(name)
+            standard = standard_name(name)
             candidates = (name, standard) if self.own_model else (aliases.get(standard, standard),)
             if known := [candidate for candidate in candidates if candidate in supported]:
                 operations[method] = known[0]
@@ -122,7 +136,7 @@ class Specification:
 
 
 def declares_error(declared: tuple[object, ...], error: type[BaseException] | None) -> bool:
-    """Return whether `missing` or `failed` lists this exception or a base class."""
+    """Return whether `declared` lists this exception or a base class."""
     return error is not None and any(isinstance(each, type) and issubclass(error, each) for each in declared)
 
 
@@ -132,7 +146,7 @@ def is_among(source: object, candidates: tuple[object, ...]) -> bool:
     return any(each is source or (is_plain and type(each) is type(source) and each == source) for each in candidates)
 
 
-def _standard_name(method: str) -> str:
+def standard_name(method: str) -> str:
     """Translate an alias such as `incr`. Unlike in a file, `get_all` is not a `get`, and `update` may not overwrite."""
     if method in OPERATIONS or method == "update":
         return method

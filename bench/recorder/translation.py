@@ -28,13 +28,15 @@ from splitbrain.histories.operation import BY_KEY, Outcome, Value
 from .arguments import ArgumentReader, history_key
 from .call_log import Call, Return
 from .plain_data import require_faithful
-from .snapshots import NOTHING, TARGET, Snapshot, Snapshots
-from .specification import STANDARD_QUEUES, Specification, declares_error, is_among
+from .snapshots import GUARD, NOTHING, TARGET, Snapshot, Snapshots
+from .specification import STANDARD_QUEUES, Specification, declares_error, is_among, standard_name
 
 RETURNING_VALUES: Final = words("read dequeue pop peek exchange compare-exchange")
 """The operations that return a stored value, or null."""
 _INSERTS: Final = words("enqueue push")
 _PLAIN_WRITES: Final = _INSERTS | {"write"}
+_NEVER_MISSING: Final = _PLAIN_WRITES | words("put create contains acquire release generate")
+_RELEASING_METHODS: Final = ("__exit__", "__aexit__", "__del__", "release", "unlock", "close")
 NONE_ELEMENT: Final = "<None>"
 _EVICTION_NOTE: Final = "each cache miss is shown as a delete, because the key may have been evicted"
 
@@ -53,6 +55,8 @@ class Translation:
     def __init__(self, events: Sequence[Call | Return], specification: Specification, snapshots: Snapshots) -> None:
         self.specification = specification
         self.snapshots = snapshots
+        if specification.own_model and "release" not in specification.own_model.functions:
+            events = [event for event in events if not _call_of(event).acquire]
         self.log = events
         self.names = self._names({_call_of(event).name for event in events})
         self.events = [event for event in events if _call_of(event).name in self.names]
@@ -61,11 +65,17 @@ class Translation:
         for call, end in self.returns.items():
             if end.result:
                 self.results[call.name].add(end.result.value)
+        self._granting_acquires = {
+            call.name
+            for call, end in self.returns.items()
+            if self.is_acquire(call) and end.result and end.result is not GUARD
+            if end.result.value == 1 or is_handle(end.result)
+        }
         reader = ArgumentReader(specification, snapshots)
         calls = (event for event in self.events if isinstance(event, Call))
         self.arguments = {call: reader.read(call, self.names[call.name]) for call in calls}
 
-        self._has_sums = not specification.own_model and self._is_counter()
+        self.has_sums = not specification.own_model and self._is_counter()
         self._shared: dict[int, Value] = {}
         self._find_shared_objects()
         self._written = Counter((history_key(key), self._value(snapshot)) for key, snapshot in self.inputs())
@@ -93,6 +103,21 @@ class Translation:
     def returns_booleans(self, method: str) -> bool:
         """Redis returns them as 0 and 1."""
         return bool(self.results[method]) and self.results[method] <= {False, True}
+
+    def is_acquire(self, call: Call) -> bool:
+        return self.names.get(call.name) == "acquire" and not self.specification.own_model
+
+    def can_miss(self, call: Call) -> bool:
+        """Return whether an exception from this call could mean a missing key or an empty queue."""
+        if call not in self.arguments:
+            return False
+        f, default = self.names[call.name], self.arguments[call].default
+        if self.specification.own_model:
+            return standard_name(f) not in _PLAIN_WRITES | {"put"}
+        if f in {*COUNTER_OPS, "add", "append"}:  # Some stores require the key to exist.
+            return self.specification.keyed and (f != "add" or self.has_sums)
+        has_default = any(argument is default for argument in (*call.args, *call.kwargs.values()))
+        return f not in _NEVER_MISSING and call.name != "contains" and not has_default
 
     def _names(self, methods: Set[str]) -> dict[str, str]:
         return self.specification.operations(methods)
@@ -143,14 +168,14 @@ class Translation:
         if id(snapshot.source) in self._shared:
             return self._shared[id(snapshot.source)]
         value = tuple(map(self._value, snapshot.parts)) or snapshot.value
-        if self._has_sums and isinstance(value, str) and re.fullmatch("0|-?[1-9][0-9]{0,30}", value):
+        if self.has_sums and isinstance(value, str) and re.fullmatch("0|-?[1-9][0-9]{0,30}", value):
             return int(value)  # Redis returns a counter as text.
         return value
 
     def _stored_value(self, call: Call, snapshot: Snapshot) -> Value:
         """Return one spelling for equal values. SQLite returns True as 1, and Redis returns 1 as `b"1"`."""
         value = self._value(snapshot)
-        if self.specification.own_model or self._has_sums:
+        if self.specification.own_model or self.has_sums:
             return value
         key = history_key(self.arguments[call].key)
         if isinstance(value, tuple) and self.names[call.name] == "read" and "add" in self.names.values():
@@ -163,10 +188,10 @@ class Translation:
         end = self.returns.get(call)
         if end is None:
             return replace(operation, outcome="info")
-        if declares_error(specification.missing, end.error):
-            return operation if specification.own_model else _with_missing_value(operation)
         if end.error:
-            return replace(operation, outcome="fail" if declares_error(specification.failed, end.error) else "info")
+            return self._with_error(operation, call, end.error)
+        if call.acquire and operation.f == "release" and self._operation(call.acquire).outcome == "fail":
+            return replace(operation, outcome="fail")  # The guard held nothing.
 
         if end.result is None and operation.f in READ_OPS | RETURNING_VALUES:
             raise UsageError(f"record({call.name!r}) has no result: set `call.result` inside `with … as call`")
@@ -189,7 +214,7 @@ class Translation:
             for snapshot in arguments.inputs:
                 require_faithful(call.name, snapshot, is_argument=True)
             return operation
-        if self._has_sums and f in {"add", *COUNTER_OPS} and type(operation.input) not in (int, type(None)):
+        if self.has_sums and f in {"add", *COUNTER_OPS} and type(operation.input) not in (int, type(None)):
             amount = arguments.inputs[0].source
             advice = "pass keyed=True to Recorder if it is a key" if isinstance(amount, str) else "use an integer"
             raise UsageError(f"{call.name}() got the amount {amount!r:.60}: {advice}, or verify with your own model")
@@ -205,6 +230,19 @@ class Translation:
         if f == "pop" and self.specification.keyed and "push" not in self.names.values():
             return replace(operation, f="exchange")
         return operation
+
+    def _with_error(self, operation: TranslatedCall, call: Call, error: type[BaseException]) -> TranslatedCall:
+        specification = self.specification
+        if declares_error(specification.missing, error) and (specification.own_model or self.can_miss(call)):
+            return operation if specification.own_model else _with_missing_value(operation)
+        if declares_error(specification.unknown, error):
+            # The narrower declaration wins, as in `failed=ConnectionRefusedError, unknown=OSError`.
+            declared = (*specification.failed, *specification.unknown)
+            nearest = next((base for base in error.__mro__ if is_among(base, declared)), None)
+            has_failed = nearest is not None and nearest not in specification.unknown
+        else:
+            has_failed = declares_error(specification.failed, error) or self.is_acquire(call)
+        return replace(operation, outcome="fail" if has_failed else "info")
 
     def _with_value(self, operation: TranslatedCall, call: Call, result: Snapshot) -> TranslatedCall:
         """Complete an operation that returned a stored value, or a placeholder for a missing one."""
@@ -222,7 +260,7 @@ class Translation:
 
         if not is_among(result.source, (*missing, default.source) if default else missing):
             return replace(operation, output=value)
-        if type(value) is int and self._has_sums:  # It may be a sum.
+        if type(value) is int and self.has_sums:  # It may be a sum.
             is_zero_count = value == 0 and {*self.names.values()} <= COUNTER_OPS | {"add", "read"}
             return replace(operation, output=0) if is_zero_count else replace(operation, outcome="info")
         return replace(operation, outcome="info") if was_written else operation
@@ -230,12 +268,14 @@ class Translation:
     def _with_status(self, operation: TranslatedCall, call: Call, result: Snapshot) -> TranslatedCall:
         """Complete an operation whose result is a status, a sum or irrelevant."""
         f, value = operation.f, self._value(result)
+        if f == "acquire" and is_handle(result) and not isinstance(value, tuple | int):  # Those may have a token.
+            return operation
         if f in ("cas", "create", "contains"):
             return replace(operation, output=bool(value) if value in (0, 1) else value)
         if is_among(result.source, self.specification.failed) or (f in ("acquire", "release") and value is False):
             return replace(operation, outcome="fail")
         if f == "acquire" and (value is None or value is True):  # `with lock` has no result, and cannot be refused.
-            is_refused = value is None and result is not NOTHING and True in self.results[call.name]
+            is_refused = value is None and result is not NOTHING and call.name in self._granting_acquires
             return replace(operation, outcome="fail") if is_refused else operation
         if f in _PLAIN_WRITES and value is False:  # It may mean "rejected", or "the key is not new".
             write = (operation.key, operation.input)
@@ -248,12 +288,19 @@ class Translation:
                 f"{call.name}() may create a key or add to a set: pass f={{{call.name!r}: 'create'}} to Recorder, or "
                 "name the model, as in verify('set')"
             )
-        if f in ("add", "remove") and not self._has_sums:
+        if f in ("add", "remove") and not self.has_sums:
             is_checked = value is not None and self.results[call.name] <= {False, True, None}
             return replace(operation, output=bool(value)) if is_checked else operation
-        if self._has_sums and value is False:
+        if self.has_sums and value is False:
             return replace(operation, outcome="info")
         return replace(operation, output=value)
+
+
+def is_handle(result: Snapshot) -> bool:
+    """Return whether an acquire's result is an object that could release the lock, instead of a status or a token."""
+    if result is GUARD or result is TARGET or callable(result.source):
+        return True
+    return any(hasattr(type(result.source), name) for name in _RELEASING_METHODS)
 
 
 def _call_of(event: Call | Return) -> Call:

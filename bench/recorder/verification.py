@@ -1,11 +1,8 @@
 """Checks a recorder's calls, and composes the message of a failed test."""
 
-import asyncio
-import queue
 from collections import Counter, deque
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from itertools import pairwise
 from pathlib import Path
 from typing import Any, Final
 
@@ -16,22 +13,21 @@ from splitbrain.checkers.models.values import same
 from splitbrain.checkers.verdict import caveats_in
 from splitbrain.errors import HistoryError, OperationError, UnsupportedOperationError, UsageError
 from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation
 from splitbrain.reports.formatting.labels import verdict_label
 
 from ..checking.check import check_until_counterexample, merged_verdict
 from ..checking.check_history import CheckOptions, CheckResult
 from ..checking.unchecked_responses import accepts_anything
-from . import doubts
+from . import doubts, locks
 from .attributes import has_attribute
-from .call_log import Call
+from .exceptions import undeclared_exceptions
 from .plain_data import strictly_same
 from .presence import UNCHECKED_DELETE, PresenceTranslation, needs_presence_check
 from .saving import save_failure
-from .specification import declares_error
 from .translation import Translation
 
 _CACHE_LIMITS: Final = ("maxsize", "max_size", "capacity", "size_limit", "ttl")
-_MISSING: Final = (LookupError, queue.Empty, asyncio.QueueEmpty)
 _SIMILAR_MODELS: Final = {
     "stack": ("queue", "priority-queue", "priority-queue:max"),
     "rmw-register": ("rmw-register:0",),
@@ -48,6 +44,7 @@ class Verification:
         self._specification = translation.specification
         self._model_option = model_option
         self._budget = budget
+        self._undeclared = undeclared_exceptions(translation)
         self.history = translation.history()
         self._checked = self._check(self.history)
         self._checked_history = self.history
@@ -57,37 +54,43 @@ class Verification:
         if self._checked.grade != "invalid" and not has_default and needs_presence_check(translation):
             self._check_presence()
 
-    def failure(self, runs: Path) -> list[str]:
-        """Return the lines of the failure message, or none for a pass. The history of a failed check is saved."""
-        if not self._translation.events:
+    def failure(self, runs: Path, stuck_report: Sequence[str]) -> list[str]:
+        """Return the lines of the failure message, or none for a pass. The history of a failed check is saved.
+
+        `stuck_report` has a summary of the calls that never returned and then their stacks, or is empty.
+        """
+        unexpected = [each for each in self._undeclared if not each.is_tolerated]
+        problems = [*stuck_report[:1], *(each.summary for each in unexpected)]
+        if not self._translation.events and not problems:
             return ["INCONCLUSIVE  no operations were recorded: call the recorder's methods instead of the object's"]
         checked, history = self._checked, self._checked_history
-        may_be_excused = checked.grade == "invalid" and not self._specification.own_model
-        doubt = self._unstated_fact() if may_be_excused else self._untested_reason()
+        is_violation = checked.grade == "invalid"
+        doubt = self._question() if is_violation else next(iter(problems), "") or self._untested_reason()
         if checked.grade == "valid" and not doubt:
             return []
 
         verdict = merged_verdict(checked)
         lines = [f"INCONCLUSIVE  {doubt}" if doubt else f"{verdict_label(checked.grade)}  {verdict.reason}"]
-        notes = [*history.warnings, *self._undeclared_errors()]
-        if may_be_excused and doubt:
+        notes = [*history.warnings, *stuck_report[:1], *(each.summary for each in self._undeclared)]
+        if is_violation and doubt:
             lines.append("Otherwise, this is a violation:")
-        elif may_be_excused and self._eviction_explains():
+        elif is_violation and not self._specification.own_model and self._eviction_explains():
             notes.append("if the object may evict or expire keys, pass evicts=True to Recorder")
         values = None if history is self.history else self.history
         return [
             *lines,
-            *verdict.explain().splitlines(),
-            *(f"note: {note}" for note in notes),
+            *(verdict.explain().splitlines() if is_violation or not problems else ()),
+            *stuck_report[1:],
+            *(f"Traceback (most recent call last):\n{each.traceback.rstrip()}" for each in unexpected),
+            *(f"note: {note}" for note in notes if note != doubt),
             *save_failure(history, checked, self._model_option, runs, doubt, values),
         ]
 
     def warnings(self) -> Iterator[str]:
         """Yield the weaknesses of a pass."""
-        starts = (isinstance(event, Call) for event in self._translation.events)
-        if not any(map(all, pairwise(starts))):
-            yield "no operations overlapped, so no race could occur: make more calls, or lower sys.setswitchinterval()"
-        yield from self._undeclared_errors()
+        if not doubts.has_conflicting_overlap(self._translation, self.history):
+            yield "no operations overlapped with an update of their key: make more concurrent calls, on fewer keys"
+        yield from (each.summary for each in self._undeclared)
         yield from self._checked.notes
         yield from caveats_in(self._checked.verdicts)
         if not self._specification.own_model:
@@ -121,21 +124,9 @@ class Verification:
             self._translation, self._specification, self._model_option = translation, specification, ""
             self._checked, self._checked_history = checked, history
 
-    def _undeclared_errors(self) -> Iterator[str]:
-        declared = (*self._specification.missing, *self._specification.failed)
-        for error, count in self._errors().most_common():
-            if not declares_error(declared, error):
-                name, total = error.__name__, len(self._translation.arguments)
-                advice = f"if it is expected and has no effect, pass failed={name}"
-                if issubclass(error, _MISSING):
-                    advice = f"if it means a missing value, pass missing={name}"
-                yield f"{count:,} of {total:,} calls raised {name}, so their outcomes are unknown: {advice}"
-
-    def _errors(self) -> Counter[type[BaseException]]:
-        return Counter(end.error for end in self._translation.returns.values() if end.error)
-
     def _untested_reason(self) -> str:
-        errors = "".join(f"; {count:,} raised {error.__name__}" for error, count in self._errors().most_common(3))
+        counts = Counter(end.error for end in self._translation.returns.values() if end.error)
+        errors = "".join(f"; {count:,} raised {error.__name__}" for error, count in counts.most_common(3))
         if not any(operation.outcome == "ok" for operation in self.history):
             return f"no operation succeeded{errors}"
         if self._checked.has_only_writes and self._specification.evicts and "read" in self._translation.names.values():
@@ -147,6 +138,25 @@ class Verification:
         reason = "" if self._specification.own_model else doubts.unobserved_updates(self.history)
         return reason and reason + errors
 
+    def _question(self) -> str:
+        """Return advice if the violation depends on a guess, and "" if it is certain."""
+        history = self._checked_history
+        culprits = [history.operations[each.culprit] for each in merged_verdict(self._checked).evidence]
+        if culprits:
+            guesses = [*map(self._guess_about, culprits)]
+            guess = guesses[0] if all(guesses) else ""
+        else:  # Without a counterexample, any key may be the cause.
+            guess = next(filter(None, map(self._guess_about, {each.key: each for each in history}.values())), "")
+        return guess if guess or self._specification.own_model else self._unstated_fact()
+
+    def _guess_about(self, culprit: Operation) -> str:
+        translation, history = self._translation, self._checked_history
+        return (
+            doubts.guessed_amount(translation, culprit)
+            or locks.hidden_releases(translation, history, culprit)
+            or locks.uncertain_holder(translation, history, culprit)
+        )
+
     def _unstated_fact(self) -> str:
         """Return advice if a correct object could have caused the violation, and the user has not ruled that out."""
         specification, names = self._specification, self._translation.names
@@ -154,6 +164,9 @@ class Verification:
             return "the missing keys may have been evicted: pass evicts=True or evicts=False to Recorder"
         if isinstance(self._target, deque) and self._target.maxlen is not None:
             return "a deque with maxlen discards elements: omit maxlen, or verify with your own model"
+
+        if (shared := locks.handover_model(self._translation)) and self._is_valid_with(model=shared):
+            return f"a caller released a lock that it did not hold: if that is allowed, call verify({shared.name!r})"
 
         increments = {name: "fetch-add" for name, f in names.items() if f in ("inc", "add")}
         if increments.keys() - specification.names.keys() and self._is_valid_with(

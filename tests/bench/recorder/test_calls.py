@@ -9,6 +9,7 @@ import threading
 from collections import deque
 from concurrent.futures import Future
 from contextlib import closing, nullcontext, suppress
+from contextvars import Context
 from copy import deepcopy
 from dataclasses import dataclass
 from decimal import Decimal
@@ -50,7 +51,10 @@ def replayed(script, **options):
         request, _, response = line.partition(" -> ")
         name, _, arguments = request.partition("(")
         result = eval(response or "None")
-        with suppress(LookupError, OSError, SystemExit), eval(f"recorder.record({name!r}, {arguments}") as call:
+        with (
+            suppress(LookupError, OSError, SystemExit, queue.Full),
+            eval(f"recorder.record({name!r}, {arguments}") as call,
+        ):
             if isinstance(result, type):
                 raise result
             call.result = result
@@ -71,9 +75,21 @@ SCRIPTS = [
     ("set(1); get() -> 1; delete(); get() -> -1", {"missing": -1}, "VALID"),
     ("set(1); get() -> KeyError", {"missing": LookupError}, "INVALID"),
     ("set(1); delete() -> KeyError", {"missing": KeyError}, "INVALID"),
-    ("set(1); set(2) -> KeyError; get() -> 1", {"missing": KeyError}, "VALID"),
+    ("set(1); set(2) -> KeyError; get() -> 1", {"missing": KeyError}, "INCONCLUSIVE  set.. raised KeyError"),
     ("set(1); set(None); get()", {}, "VALID"),
     ("dequeue(); enqueue(None); enqueue(1); dequeue(); dequeue() -> 1", {}, "VALID"),
+    # Exceptions
+    ("set(1); get() -> 1; get() -> OSError", {}, "INCONCLUSIVE  get.. raised OSError.*Traceback.*raise result"),
+    ("set(1); get() -> 1; get() -> FileNotFoundError; delete() -> KeyError", {}, "VALID"),
+    ("set(1); get() -> 1; get(default=0) -> KeyError", {}, "INCONCLUSIVE  get.. raised"),
+    ("set(1); get() -> 1; items() -> KeyError", {"missing": KeyError}, "INCONCLUSIVE  items.. raised"),
+    ("inc() -> 1; inc() -> KeyError", {"missing": KeyError}, "INCONCLUSIVE  inc.. raised"),
+    ("inc(1) -> 1; inc(2) -> KeyError", KEYED, "VALID"),
+    ("enqueue(1); enqueue(2) -> queue.Full; dequeue() -> 1; dequeue() -> TimeoutError", {}, "VALID"),
+    ("set(1); set(2) -> OSError; get()", {}, "INVALID.*Traceback"),
+    ("set(1); set(2) -> KeyError; get() -> 2", {"missing": KeyError, "failed": KeyError}, "INVALID"),
+    ("set(1); set(2) -> TimeoutError; get() -> 2", {"unknown": TimeoutError, "failed": OSError}, "VALID"),
+    ("set(1); set(2) -> TimeoutError; get() -> 2", {"unknown": OSError, "failed": TimeoutError}, "INVALID"),
     # The outcomes of updates
     ("set(1); set(2) -> SystemExit; get() -> 1; get() -> 2", {}, "VALID"),
     ("set(1); set(2) -> OSError; get() -> 1; get() -> 2", {"failed": OSError}, "INVALID"),
@@ -154,9 +170,9 @@ SCRIPTS = [
     ("append(1); append(2); popleft() -> 2", {"target": deque(maxlen=1)}, "INCONCLUSIVE.*maxlen"),
     # Empty passes
     ("", {}, "INCONCLUSIVE  no operations were recorded"),
-    ("set(1) -> OSError", {}, "INCONCLUSIVE  no operation succeeded; 1 raised OSError"),
-    ("set(1) -> OSError; get()", {}, "INCONCLUSIVE  no update succeeded"),
-    ("set(1); get() -> OSError", {}, "INCONCLUSIVE.*only writes"),
+    ("set(1) -> OSError", {"unknown": OSError}, "INCONCLUSIVE  no operation succeeded; 1 raised OSError"),
+    ("set(1) -> OSError; get()", {"unknown": OSError}, "INCONCLUSIVE  no update succeeded"),
+    ("set(1); get() -> OSError", {"unknown": OSError}, "INCONCLUSIVE.*only writes"),
     ("get(1); put(1, 5); get(2)", KEYED, "INCONCLUSIVE  no call observed"),
     # Calls without a certain meaning
     ("set(1); clear(); get()", {}, "unknown operation clear: pass f="),
@@ -222,6 +238,46 @@ def test_values_may_be_mutated(copy):
     jobs.verify()
 
 
+@pytest.mark.parametrize("method", ["incr", "add"])
+@pytest.mark.parametrize(
+    ("parameters", "arguments", "sums", "expected"),
+    [
+        ("expiry, amount=1", [60], [1, 2], "VALID"),
+        ("expiry, amount=1", [60], [1, 1], "INVALID"),
+        ("ttl_seconds=30, by=2", [], [2, 4], "VALID"),
+        ("ttl=30", [], [1, 2], "VALID|INCONCLUSIVE  the argument ttl of add"),
+        ("window, amount=1", [60], [1, 2], "INCONCLUSIVE  the argument window"),
+        ("limit=9", [], [1, 2], "INCONCLUSIVE  the argument limit"),
+        ("weight", [5], [5, 10], "VALID"),
+        ("weight=1", [], [1, 1], "INVALID"),
+        ("delta", [5], [5, 5], "INVALID"),
+    ],
+)
+def test_a_violation_never_rests_on_a_guessed_amount(method, parameters, arguments, sums, expected):
+    update = eval(f"lambda key, {parameters}: next(sums)", {"sums": iter(sums)})
+    counter = Recorder(SimpleNamespace(**{method: update}), keyed=True, evicts=False)
+    for _ in sums:
+        getattr(counter, method)("a", *arguments)
+    assert re.match(expected, outcome(counter, "counter"))
+
+
+@pytest.mark.parametrize(
+    ("outer", "inner", "warns"),
+    [("get a", "get a", True), ("delete a", "get b", True), ("delete a", "get a", False), ("get a", "delete a", False)],
+)
+def test_only_conflicting_calls_count_as_an_overlap(outer, inner, warns, recwarn):
+    store = replayed("put('c', 1); get('c') -> 1", keyed=True)
+
+    def call_inner():
+        with store.record(*inner.split()) as call:
+            call.result = None
+
+    with store.record(*outer.split()) as call:
+        call.result = Context().run(call_inner)
+    store.verify()
+    assert len(recwarn) == warns
+
+
 def test_subscripts():
     store = Recorder({}, keyed=True, missing=KeyError)
     store["a"] = 1
@@ -238,14 +294,21 @@ def test_subscripts():
 
 def test_a_future_is_open_until_it_has_a_result():
     futures = [Future(), Future(), Future(), Future()]
-    store = Recorder(SimpleNamespace(set=futures.__getitem__, get=iter([None, 0]).__next__))
+    store = Recorder(SimpleNamespace(set=futures.__getitem__, get=iter([None, 0]).__next__), unknown=OSError)
     assert [store.set(number) for number in range(4)] == futures
     store.get()
     futures[0].set_result(None)
     futures[1].cancel()
     futures[2].set_exception(OSError())
     store.get()
-    assert [operation.outcome for operation in store.verify()] == ["ok", "info", "info", "info", "ok", "ok"]
+    assert [operation.outcome for operation in store.verify(allow_open=True)] == [
+        "ok",
+        "info",
+        "info",
+        "info",
+        "ok",
+        "ok",
+    ]
 
 
 @pytest.mark.parametrize(
@@ -357,7 +420,7 @@ def test_a_weak_pass_warns():
 @pytest.mark.parametrize(
     ("script", "warning"),
     [
-        ("set(1); get() -> 1; get() -> OSError; get() -> OSError", "2 of 4 calls raised OSError"),
+        ("set(1); get() -> 1; get() -> KeyError; get() -> KeyError", "2 of 4 calls raised KeyError"),
         ("set(1); set(2) -> False; get() -> 1", "failed=False"),
         ("set(1); set(2) -> 1; set(3) -> 1; get() -> 3", "2 in all.*exchange"),
         ("set(0); set(1); get(default=0) -> 0; get() -> 1", "placeholder"),

@@ -100,7 +100,7 @@ class Subject:
 
     def recorder(self, call):
         methods = {name: partial(call, name) for name, *_ in self.target.script(0)}
-        return Recorder(SimpleNamespace(**methods), keyed=isinstance(self.target, Cache))
+        return Recorder(SimpleNamespace(**methods), keyed=isinstance(self.target, Cache), shake=False)
 
     def is_linearizable(self, state, calls):
         for call in calls:
