@@ -1,4 +1,4 @@
-"""Finds packages and native code, and writes the description for package indexes. All else is in pyproject.toml.
+"""Finds packages, dependencies and native code, and writes the package description. All else is in pyproject.toml.
 
 The six top-level folders are the subpackages of `splitbrain`.
 """
@@ -18,6 +18,8 @@ from setuptools.errors import BaseError, CCompilerError
 
 ROOT = Path(__file__).resolve().parent
 LAYERS = ("histories", "checkers", "systems", "nemesis", "reports", "bench")
+IS_FREE_THREADED = bool(sysconfig.get_config_var("Py_GIL_DISABLED"))
+"""Free-threaded Python has no limited API."""
 MAX_COMPILERS = 4
 """Each compiler process needs about half a gigabyte of memory."""
 REBUILD = (
@@ -50,6 +52,15 @@ def package(folder: Path) -> str:
     return ".".join(("splitbrain", *folder.relative_to(ROOT).parts))
 
 
+def dependencies() -> list[str]:
+    """Read requirements.txt. iced-x86 and psycopg-binary have no wheels for free-threaded Python."""
+    lines = (ROOT / "requirements.txt").read_text("utf-8").splitlines()
+    required = [line for line in lines if not line.startswith("#")]
+    if IS_FREE_THREADED:
+        return [line.replace("psycopg[binary]", "psycopg") for line in required if not line.startswith("iced-x86")]
+    return required
+
+
 @cache
 def headers(source: Path) -> set[Path]:
     """Return the files that a C++ source includes, directly or indirectly."""
@@ -73,7 +84,7 @@ def extension(stub: Path) -> Extension:
         extra_compile_args=["-std=c++17", "-O2", "-g0", "-fvisibility=hidden", "-pthread"],
         extra_link_args=["-pthread"],  # Before glibc 2.34, threads are in a separate library.
         optional=True,
-        py_limited_api=True,
+        py_limited_api=not IS_FREE_THREADED,
     )
 
 
@@ -158,6 +169,8 @@ setup(
     project_urls={"Source": repository, **{name: f"{repository}/blob/HEAD/{page}" for name, page in pages.items()}}
     if repository
     else {},
+    install_requires=dependencies(),
+    options={} if IS_FREE_THREADED else {"bdist_wheel": {"py_limited_api": "cp311"}},
     packages=list(packages),
     package_dir={"": "src"} if editable else packages,
     include_package_data=False,

@@ -15,7 +15,7 @@ jobs:
       fail-fast: false
       matrix:
         python: ["3.11"]
-        step: [sweeps, real_time, servers, containers, file_systems, conda, url, lowest, confined, wine]
+        step: [sweeps, real_time, servers, containers, file_systems, conda, pythons, url, lowest, confined, wine]
         include:
           - {python: "3.14", step: url}
     steps:
@@ -24,7 +24,7 @@ jobs:
         with:
           python-version: ${{ matrix.python }}
       - uses: mamba-org/setup-micromamba@v3
-        if: contains(fromJSON('["servers", "containers", "conda", "lowest", "wine"]'), matrix.step)
+        if: contains(fromJSON('["servers", "containers", "conda", "pythons", "lowest", "wine"]'), matrix.step)
       - name: Let ordinary users make namespaces, as Debian does
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: bash .ci/long ${{ matrix.step }}

@@ -512,4 +512,4 @@ PyModuleDef definition = {PyModuleDef_HEAD_INIT, "_kernel", "The native search k
 
 }  // namespace
 
-PyMODINIT_FUNC PyInit__kernel() { return PyModule_Create(&definition); }
+PyMODINIT_FUNC PyInit__kernel() { return splitbrain::create_module(&definition); }

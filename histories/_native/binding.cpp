@@ -551,4 +551,4 @@ PyModuleDef definition = {PyModuleDef_HEAD_INIT, "_reader", "The native reader o
 
 }  // namespace
 
-PyMODINIT_FUNC PyInit__reader() { return PyModule_Create(&definition); }
+PyMODINIT_FUNC PyInit__reader() { return splitbrain::create_module(&definition); }

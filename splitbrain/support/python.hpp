@@ -1,8 +1,11 @@
-// References, errors and bytes for all native modules, in Python's limited API.
+// References, errors and bytes for all native modules, in Python's limited API. Free-threaded Python has none.
 #pragma once
 
 #define PY_SSIZE_T_CLEAN
+#include <pyconfig.h>
+#ifndef Py_GIL_DISABLED
 #define Py_LIMITED_API 0x030B0000
+#endif
 #include <Python.h>
 
 #include <new>
@@ -42,6 +45,16 @@ public:
 private:
     PyObject* object_ = nullptr;
 };
+
+// Creates a module whose import leaves the GIL of free-threaded Python off. It must have no mutable global state, and
+// each of its mutable objects must belong to one thread at a time.
+inline PyObject* create_module(PyModuleDef* definition) {
+    PyObject* const module = PyModule_Create(definition);
+#ifdef Py_GIL_DISABLED
+    if (module) PyUnstable_Module_SetGIL(module, Py_MOD_GIL_NOT_USED);
+#endif
+    return module;
+}
 
 // Runs the body, and converts C++ exceptions to Python exceptions.
 template <class Body>

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Mapping
+from importlib import import_module
 from importlib.util import find_spec
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -126,10 +127,10 @@ def missing_driver(name: str) -> str:
     driver = DATABASES[name].driver if name in DATABASES else ""
     if driver and find_spec(driver) is None:
         return f"needs {driver}: {install_command(f'splitbrain[{name}]')}"
-    return _upgrade_advice(*OLDEST_DRIVERS[name]) if name in OLDEST_DRIVERS else ""
+    return _driver_advice(*OLDEST_DRIVERS[name]) if name in OLDEST_DRIVERS else ""
 
 
-def _upgrade_advice(package: str, oldest: str) -> str:
+def _driver_advice(package: str, oldest: str) -> str:
     from importlib.metadata import PackageNotFoundError, version  # It is slow to load.
 
     try:
@@ -137,8 +138,18 @@ def _upgrade_advice(package: str, oldest: str) -> str:
     except PackageNotFoundError:  # A remote host has only stubs of the drivers.
         return ""
     if _version_numbers(installed) >= _version_numbers(oldest):
-        return ""
+        return _libpq_advice() if package == "psycopg" else ""
     return f"needs {package} {oldest} or newer, not {installed}: {install_command(f'{package}>={oldest}')}"
+
+
+def _libpq_advice() -> str:
+    """psycopg-binary includes libpq, but free-threaded Python has no wheel of it."""
+    try:
+        if find_spec("psycopg_binary") is None:
+            import_module("psycopg")
+    except ImportError:
+        return "needs PostgreSQL's client library: install libpq (Debian: apt-get install libpq5)"
+    return ""
 
 
 def _version_numbers(version: str) -> list[int]:

@@ -129,4 +129,4 @@ PyModuleDef definition = {PyModuleDef_HEAD_INIT, "_search", "The breadth-first s
 
 }  // namespace
 
-PyMODINIT_FUNC PyInit__search() { return PyModule_Create(&definition); }
+PyMODINIT_FUNC PyInit__search() { return splitbrain::create_module(&definition); }

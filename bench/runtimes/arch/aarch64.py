@@ -58,6 +58,10 @@ _BTI_C: Final = 0xD503245F
 _SP: Final = 31
 
 
+def require_installed(feature: str) -> None:
+    """This decoder needs no package."""
+
+
 def instructions(code: bytes, start: int) -> list[Instruction]:
     """Stop at the first constant that the function loads, because a literal pool can look like instructions."""
     function = range(start, start + len(code))

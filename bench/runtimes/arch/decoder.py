@@ -17,6 +17,9 @@ class Decoder(Protocol):
     DETECTS_INVALID_CODE: bool
     """Whether `instructions` recognizes a table inside a function by its invalid encodings."""
 
+    def require_installed(self, feature: str) -> None:
+        """Raise UsageError if the functions below lack a package. `feature` is a plural noun."""
+
     def instructions(self, code: bytes, start: int) -> list[Instruction]:
         """Return a function's relevant instructions. Omit possible data, which a breakpoint would corrupt."""
 

@@ -1,21 +1,30 @@
 """Decodes x86-64 instructions. decoder.py documents the interface."""
 
-from typing import Final
-
-from iced_x86 import Decoder, MemorySizeExt, Mnemonic, OpKind, Register
+from splitbrain.errors import UsageError
 
 from .instruction import Instruction
+
+try:
+    from iced_x86 import Decoder, MemorySizeExt, Mnemonic, OpKind, Register
+except ModuleNotFoundError:
+    _IS_INSTALLED = False
+else:
+    _IS_INSTALLED = True
 
 BREAKPOINT = b"\xcc"  # int3
 RELATIVE_RELOCATION = 8  # R_X86_64_RELATIVE
 ATOMIC_HELPERS: tuple[str, ...] = ()
 DETECTS_INVALID_CODE = True
 
-_RELEVANT_MNEMONICS: Final = frozenset((Mnemonic.CALL, Mnemonic.JMP, Mnemonic.XCHG, Mnemonic.PAUSE, Mnemonic.INVALID))
+
+def require_installed(feature: str) -> None:
+    if not _IS_INSTALLED:
+        raise UsageError(f"{feature} need iced-x86, which free-threaded Python lacks: use a Python with the GIL")
 
 
 def instructions(code: bytes, start: int) -> list[Instruction]:
-    relevant = [op for op in Decoder(64, code, ip=start) if op.mnemonic in _RELEVANT_MNEMONICS or op.has_lock_prefix]
+    mnemonics = {Mnemonic.CALL, Mnemonic.JMP, Mnemonic.XCHG, Mnemonic.PAUSE, Mnemonic.INVALID}
+    relevant = [op for op in Decoder(64, code, ip=start) if op.mnemonic in mnemonics or op.has_lock_prefix]
     found = []
     for op in relevant:
         mnemonic = op.mnemonic

@@ -190,8 +190,10 @@ class Simulation:
 
     def report_stall_points(self, decide: Callable[[str, SuspensionPoint, int], SuspensionDecision]) -> None:
         """Make the tracer consult `decide` at suspension points."""
+        from ..arch.decoder import decoder
         from .suspension.callbacks import SuspensionHandlers  # Most runs do not need its dependencies.
 
+        decoder.require_installed("thread suspensions")
         self.suspension_handlers = SuspensionHandlers(
             decide, self.locate, lambda server, warning: self.advice[warning].add(server), self._rules
         )

@@ -216,4 +216,4 @@ PyModuleDef definition = {PyModuleDef_HEAD_INIT, "_transactions", "Dependencies 
 
 }  // namespace
 
-PyMODINIT_FUNC PyInit__transactions() { return PyModule_Create(&definition); }
+PyMODINIT_FUNC PyInit__transactions() { return splitbrain::create_module(&definition); }

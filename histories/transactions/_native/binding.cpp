@@ -63,4 +63,4 @@ PyModuleDef definition = {PyModuleDef_HEAD_INIT, "_plain", "Reads plain files of
 
 }  // namespace
 
-PyMODINIT_FUNC PyInit__plain() { return PyModule_Create(&definition); }
+PyMODINIT_FUNC PyInit__plain() { return splitbrain::create_module(&definition); }

@@ -602,6 +602,6 @@ PyModuleDef definition = {PyModuleDef_HEAD_INIT, "_loop", "The simulator's loop.
 PyMODINIT_FUNC PyInit__loop() {
     static Names interned;
     names = &interned;
-    PyObject* const module = PyModule_Create(&definition);
+    PyObject* const module = splitbrain::create_module(&definition);
     return module && PyModule_AddObjectRef(module, "Heap", Heap::make_class()) == 0 ? module : nullptr;
 }

@@ -39,6 +39,9 @@ private:
     }
 
     void cache_offset(PyObject* type) {
+#ifdef Py_GIL_DISABLED
+        return;  // All threads share the names, and only the GIL protects their caches.
+#endif
         if (type == type_) return;
         const Py_ssize_t offset = offset_in(type);
         Py_INCREF(type);
