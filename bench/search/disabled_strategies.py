@@ -16,8 +16,10 @@ from splitbrain.support.lists import listed
 from ..definition.defaults import defaults_of
 from ..definition.test import Test
 from ..runner.preparation import resolve
+from .crash_points.planning import may_choose_faults
 from .scheduler import kinds_of
 from .strategies import STRATEGIES
+from .suspension.planning import missing_decoder
 
 SIZES: Final = ("rate", "servers", "clients")
 
@@ -39,7 +41,10 @@ def disabled_strategy_notes(test: Test) -> list[str]:
             if (kinds := _kinds_with(test, other_defaults)) and kind not in kinds:
                 labels[option].append(STRATEGIES[kind].label)
                 break
-    return [f"{option} disables {listed(names)}" for option, names in labels.items()]
+    notes = [f"{option} disables {listed(names)}" for option, names in labels.items()]
+    if may_choose_faults(test) and (reason := missing_decoder()):
+        notes.append(reason)
+    return notes
 
 
 def _defaults_by_option(test: Test) -> dict[str, dict[str, Any]]:

@@ -8,6 +8,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
+from splitbrain.errors import UsageError
 from splitbrain.nemesis import search_tuning
 from splitbrain.nemesis.cluster.suspension_points import STALL
 from splitbrain.nemesis.family import Family
@@ -29,7 +30,18 @@ def can_stall(test: Test) -> bool:
         return False
     system, _ = resolve(test)
     names = parse(test.faults, system.fault_model.among(deploy(system, test).groups))
-    return STALL in names or (is_swarm(test.faults) and "pause" in names)
+    return STALL in names or (is_swarm(test.faults) and "pause" in names and not missing_decoder())
+
+
+def missing_decoder() -> str:
+    """Return why this installation cannot find suspension points, or ""."""
+    from ...runtimes.arch.decoder import decoder  # Only external programs need its dependencies.
+
+    try:
+        decoder.require_installed("thread suspensions")
+    except UsageError as error:
+        return str(error)
+    return ""
 
 
 def with_suspension_plan(test: Test, table: CoverageTable, *, ends_with_kills: bool) -> Test:

@@ -2,8 +2,10 @@
 
 import pytest
 
-from splitbrain import Test
+from splitbrain import Test, UsageError
+from splitbrain.bench.runtimes.arch.decoder import decoder
 from splitbrain.bench.search.disabled_strategies import disabled_strategy_notes
+from splitbrain.bench.search.scheduler import kinds_of
 
 STORE = "routing_stores:system"
 ALL = "crash-point injection, quorum churn, thread suspension and hot-key runs"
@@ -30,6 +32,15 @@ ALL = "crash-point injection, quorum churn, thread suspension and hot-key runs"
 )
 def test_notes(system, options, notes):
     assert disabled_strategy_notes(Test(system, **options)) == notes
+
+
+def test_without_a_decoder_the_search_omits_thread_suspension(monkeypatch):
+    def refuse(feature):
+        raise UsageError(f"{feature} need a decoder")
+
+    monkeypatch.setattr(decoder, "require_installed", refuse)
+    assert "stall" not in kinds_of(Test(STORE))
+    assert disabled_strategy_notes(Test(STORE)) == ["thread suspensions need a decoder"]
 
 
 @pytest.mark.slow
