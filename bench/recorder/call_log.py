@@ -96,6 +96,14 @@ class CallLog:
             thread_stack(executor.id) if isinstance(executor, CallingThread) else coroutine_stack(executor.get_coro())
         )
 
+    def is_woken(self, call: Call) -> bool:
+        """Whether an open call's task would continue now, if this thread did not block its event loop."""
+        task = self._executors.get(call)
+        if not isinstance(task, asyncio.Task) or task.get_loop() is not asyncio._get_running_loop():
+            return False
+        awaited = getattr(task, "_fut_waiter", None)
+        return task.cancelling() > 0 if awaited is None else bool(awaited.done())
+
     def caller(self) -> Caller:
         task = asyncio.current_task() if asyncio._get_running_loop() else None
         return task or self._thread.identity

@@ -68,7 +68,8 @@ def _usual_meaning(translation: Translation, call: Call, error: type[BaseExcepti
     if looks_missing and translation.can_miss(call):
         return "if it means a missing value, pass missing"
     is_full = issubclass(error, _FULL) and f in words("enqueue push put")
-    has_given_up = issubclass(error, TimeoutError) and f in words("acquire dequeue pop")
+    is_timeout = issubclass(error, TimeoutError) or "Timeout" in error.__name__
+    has_given_up = is_timeout and f in words("acquire dequeue pop enqueue push")
     is_interrupted = issubclass(error, _INTERRUPTIONS)
     if is_full or has_given_up or (is_interrupted and f == "acquire"):
         return "if it is expected and has no effect, pass failed"

@@ -114,7 +114,9 @@ class Recorder:
         try:
             specification = replace(self.__specification, model=chosen_model(model))
             translate, limits = partial(self.__translate, specification), budget_of(budget)
-            translation, stuck = (translate(), []) if allow_open else settle(translate, self.__target, limits)
+            translation, stuck = (
+                (translate(), []) if allow_open else settle(translate, self.__log, self.__target, limits)
+            )
             stuck_report = [stuck_summary(stuck), *stuck_stacks(stuck, self.__log)] if stuck else []
             used = translation.specification.model
             option = used.name if used and used is not specification.model else model_argument(model)

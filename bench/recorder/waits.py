@@ -22,6 +22,7 @@ from splitbrain.histories.operation import Operation, Value
 from .arguments import history_key
 from .attributes import optional_attribute
 from .call_log import Call, CallLog, Return
+from .specification import declares_error
 from .translation import Translation
 
 GRACE_SECONDS: Final = 1.0
@@ -34,10 +35,12 @@ _CAPACITIES: Final = ("maxsize", "max_size", "capacity", "_maxsize", "_max_size"
 _MAX_STACKS: Final = 8
 
 
-def settle(translate: Callable[[], Translation], target: object, budget: Budget) -> tuple[Translation, list[Call]]:
+def settle(
+    translate: Callable[[], Translation], log: CallLog, target: object, budget: Budget
+) -> tuple[Translation, list[Call]]:
     """Give the calls that are open now some time to return. Return the last translation, and its stuck calls."""
     translation = translate()
-    suspects = _open_calls(translation)
+    suspects = {call for call in _open_calls(translation) if not log.is_woken(call)}
     deadline, delay, is_late = monotonic() + GRACE_SECONDS, GRACE_SECONDS / 256, False
     while (stuck := _unexplained(suspects, translation, target, budget)) and not is_late:
         sleep(delay)
@@ -83,7 +86,8 @@ def _abandoned(translation: Translation) -> set[Call]:
 
     The others cannot be checked, because cancelled tasks change the state, for example by releasing their locks.
     """
-    if translation.specification.own_model:
+    specification = translation.specification
+    if specification.own_model or declares_error(specification.unknown, asyncio.CancelledError):
         return set()
     calls = (end.call for end in translation.log if isinstance(end, Return) and end.is_abandoned)
     return {call for call in calls if translation.names.get(call.name, call.name) not in _MAY_WAIT}

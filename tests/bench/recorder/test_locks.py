@@ -127,6 +127,7 @@ def test_the_anybody_model_agrees_with_a_real_semaphore(permits):
     ("error", "options", "releases", "failure"),
     [
         (TimeoutError, {}, 1, ""),
+        (type("LockTimeout", (Exception,), {}), {}, 1, ""),
         (asyncio.CancelledError, {}, 1, ""),
         (ValueError, {}, 1, "INCONCLUSIVE.*fix the object"),
         (TimeoutError, {}, 2, "INCONCLUSIVE.*may hold the lock"),

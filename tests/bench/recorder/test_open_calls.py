@@ -131,3 +131,37 @@ def test_join_waits_only_for_unfinished_tasks(is_done):
     if is_done:
         jobs.task_done()
     assert_verdict(jobs, "queue", not is_done)
+
+
+def test_a_consumer_that_was_just_woken_is_not_stuck():
+    async def main():
+        jobs = Recorder(asyncio.Queue())
+        await jobs.put(1)
+        await jobs.get()
+        consumers = [asyncio.create_task(jobs.get()) for _ in range(2)]
+        await asyncio.sleep(0)
+        await jobs.put(2)
+        return consumers, jobs.verify()
+
+    _, history = asyncio.run(main())
+    assert [operation.outcome for operation in history].count("info") == 2
+
+
+@pytest.mark.filterwarnings("ignore:no operations overlapped")
+@pytest.mark.parametrize("is_cancelled_by_test", [True, False])
+def test_a_cancelled_reader_is_not_stuck(is_cancelled_by_test):
+    async def read_forever():
+        with register.record("read"):
+            await asyncio.Event().wait()
+
+    async def main():
+        reader = asyncio.create_task(read_forever())
+        await asyncio.sleep(0)
+        return reader.cancel() and register.verify() if is_cancelled_by_test else None
+
+    register = Recorder(unknown=() if is_cancelled_by_test else asyncio.CancelledError)
+    with register.record("write", 1):
+        pass
+    with register.record("read") as call:
+        call.result = 1
+    assert len(asyncio.run(main()) or register.verify()) == 3
