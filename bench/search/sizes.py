@@ -38,7 +38,7 @@ def with_default_sizes(test: Test, names: Collection[str]) -> Test:
 def for_random_run(test: Test, earlier_runs: int, fixed: Collection[str], servers: int = 0) -> dict[str, int]:
     """Enlarge the cluster of nodes or services, and shorten the first runs of external programs.
 
-    Applications are not shortened, because they need long faults.
+    Applications are not shortened, because they need long faults. An upgrade needs the whole run too.
     """
     system, workload = resolve(test)
     if test.rules.has_dense_search and not system.fault_model.traced:
@@ -47,7 +47,8 @@ def for_random_run(test: Test, earlier_runs: int, fixed: Collection[str], server
     # A test is `open_ended` unless it sets its time or requests.
     is_free = system.fault_model.traced and test.open_ended and {"operations", "rate"}.isdisjoint(fixed)
     is_shorter = operations * workload.pace(test) < workload.lasts(test)  # `pace` is the time per operation.
-    return {"operations": operations} if is_free and is_shorter and not system.fault_model.application else {}
+    needs_whole_run = system.fault_model.application or test.upgrade
+    return {"operations": operations} if is_free and is_shorter and not needs_whole_run else {}
 
 
 def for_churn(test: Test, servers: int, fixed: Collection[str]) -> dict[str, int]:

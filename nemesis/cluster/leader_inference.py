@@ -44,17 +44,27 @@ class LeaderInference:
     """`contacts` are the servers at which clients begin, and `effects` is a live view of the faults so far."""
 
     def __init__(self, contacts: Iterable[str], effects: Collection[Effect]) -> None:
-        self.has_several_writers = False
-        """Once it is set, all roles inferred so far are void."""
         self._contacts = {*contacts}
         self._effects = effects
         self._has_leader = False
         self._streaks: deque[_Streak] = deque(maxlen=3)
+        self._share_writes = False
+        self._first_writers: list[str] = []
+        """The servers that took turns before the first fault."""
+        self._rival: _Streak | None = None
+        """The first of two such servers, until it rejects one of its keys. It may lead a shard, or have been replaced."""
+
+    @property
+    def has_several_writers(self) -> bool:
+        """If so, all roles inferred so far are void."""
+        return self._share_writes or self._rival is not None
 
     def roles_after(self, write: Write) -> dict[str, str]:
         """Return the roles that a completed write shows."""
-        self._record(write)
+        if not self._share_writes:
+            self._record(write)
         if self.has_several_writers or not self._streaks:
+            self._has_leader = False
             return {}
         streak = self._streaks[-1]
         followers = write.rejected_by
@@ -70,12 +80,16 @@ class LeaderInference:
         streaks, server = self._streaks, write.acknowledged_by
         for streak in streaks:
             streak.has_rejected |= streak.server in write.rejected_by
+        if self._rival and self._rival.server in write.rejected_by and write.key in self._rival.keys:
+            self._rival = None
         if not server:
             return
-        if streaks and server != streaks[-1].server:
-            self.has_several_writers |= not self._effects  # No fault explains the second writer.
-            if write.invoked < streaks[-1].since:  # This may be a former leader's late response.
-                return
+        if not self._effects and [server] != self._first_writers[-1:]:
+            self._first_writers.append(server)
+            self._rival = streaks[0] if streaks else None
+            self._share_writes |= len(self._first_writers) > 2
+        if streaks and server != streaks[-1].server and write.invoked < streaks[-1].since:
+            return  # This may be a former leader's late response.
         is_new_streak = not streaks or server != streaks[-1].server
         if is_new_streak:
             streaks.append(_Streak(server, since=write.completed))
@@ -83,7 +97,7 @@ class LeaderInference:
         streaks[-1].followers.update(write.rejected_by)
         streaks[-1].last_invoked = write.invoked
         if is_new_streak and len(streaks) == streaks.maxlen:
-            self.has_several_writers |= self._take_turns(*streaks)
+            self._share_writes |= self._take_turns(*streaks)
 
     def _take_turns(self, first: "_Streak", second: "_Streak", third: "_Streak") -> bool:
         """Whether writes went to one server, to another and back, which neither failovers nor a split brain explain."""

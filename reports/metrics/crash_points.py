@@ -125,5 +125,7 @@ def describe_locations(effects: Iterable[Effect], others: Sequence[Effect] = ())
             verb = "lost power" if effect.family == "power" else "was killed"
             subject = f"{point.server}, along with the other servers," if len(effect.targets) > 1 else point.server
             phase = " during its recovery," if point.in_recovery else ""
+            if point.in_upgrade:
+                phase = " just after its upgrade,"
             parts.append(f"{subject} {verb}{phase} {point.words}")
     return "; then ".join(parts)

@@ -19,12 +19,13 @@ class InferredRoles:
     def update(self, op: Invocation, exchanges: Sequence[Exchange], now: int) -> list[Server]:
         """Apply the responses of a completed operation, and return the servers whose role has changed."""
         writes = [exchange for exchange in exchanges if exchange.kind != "read"]
-        if not writes or self._inference.has_several_writers:
+        if not writes:
             return []
         rejected_by = [exchange.server for exchange in writes if exchange.meaning == "not_leader"]
         acknowledged_by = writes[-1].server if writes[-1].meaning == "ok" else ""
+        had_several_writers = self._inference.has_several_writers
         roles = self._inference.roles_after(Write(op.key, op.time, now, rejected_by, acknowledged_by))
-        if self._inference.has_several_writers:
+        if self._inference.has_several_writers and not had_several_writers:
             return self._withdraw()
 
         changed = []

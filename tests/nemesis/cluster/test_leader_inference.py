@@ -47,6 +47,12 @@ def test_the_leader_is_followed_through_failovers(cluster):
         cluster.start_fault()
 
 
+def test_a_contested_first_election_ends_with_one_leader(cluster):
+    cluster.write(lambda _: ["n1"], count=2)
+    cluster.write(lambda _: ["n2"], count=80)
+    assert cluster.leaders == {"n2"}
+
+
 def test_a_split_brain_has_two_leaders(cluster):
     cluster.write(lambda _: ["n1"])
     cluster.start_fault()
