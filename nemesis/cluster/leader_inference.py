@@ -52,7 +52,7 @@ class LeaderInference:
         self._first_writers: list[str] = []
         """The servers that took turns before the first fault."""
         self._rival: _Streak | None = None
-        """The first of two such servers, until it rejects one of its keys. It may lead a shard, or have been replaced."""
+        """The first of two such servers, until it rejects one of its keys. Until then, it may lead a shard."""
 
     @property
     def has_several_writers(self) -> bool:

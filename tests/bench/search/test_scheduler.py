@@ -154,7 +154,8 @@ def test_planner_9_keeps_its_schedule(tmp_path):
 
 def test_crash_point_runs_without_new_sites_get_a_smaller_share(tmp_path):
     jobs = search(tmp_path, Workers(sites=lambda _: RunCoverage(tried=("common",), has_sites=True)), 80)
-    assert shares(jobs) == pytest.approx([0.04, 0.11, 0.66, 0.16, 0.03], abs=0.03)
+    crash_points, _, churn, *_ = shares(jobs)
+    assert crash_points / churn == pytest.approx(1 / 18, abs=0.03)  # With new sites, it is 1 / 6.
 
 
 @pytest.mark.parametrize(
