@@ -39,7 +39,7 @@ KINDS: Final = {
         "a key-value store over HTTP, declared in a few lines",
         (
             "splitbrain run kvstore.py --faults none --operations 50",
-            "splitbrain run kvstore.py -o reads=local --faults partition --operations 50 --seed 1",
+            "splitbrain run kvstore.py -o reads=local --faults partition --operations 50 --seed 4",
             PYTEST,
         ),
     ),
