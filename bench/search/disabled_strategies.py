@@ -37,7 +37,6 @@ def disabled_strategy_notes(test: Test) -> list[str]:
     for kind in missing:
         for option, fields in options.items():
             other_defaults = {field: value for field, value in defaults.items() if field not in fields}
-            # A workload has its own sizes and options, which may not fit the default one.
             if (kinds := _kinds_with(test, other_defaults)) and kind not in kinds:
                 labels[option].append(STRATEGIES[kind].label)
                 break

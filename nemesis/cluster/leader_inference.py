@@ -48,7 +48,7 @@ class LeaderInference:
         self._effects = effects
         self._has_leader = False
         self._streaks: deque[_Streak] = deque(maxlen=3)
-        self._share_writes = False
+        self._share_writes = False  # Unlike a rival, this is final.
         self._first_writers: list[str] = []
         """The servers that took turns before the first fault."""
         self._rival: _Streak | None = None
@@ -84,10 +84,8 @@ class LeaderInference:
             self._rival = None
         if not server:
             return
-        if not self._effects and [server] != self._first_writers[-1:]:
-            self._first_writers.append(server)
-            self._rival = streaks[0] if streaks else None
-            self._share_writes |= len(self._first_writers) > 2
+        if not self._effects:
+            self._record_first_writer(server)
         if streaks and server != streaks[-1].server and write.invoked < streaks[-1].since:
             return  # This may be a former leader's late response.
         is_new_streak = not streaks or server != streaks[-1].server
@@ -98,6 +96,13 @@ class LeaderInference:
         streaks[-1].last_invoked = write.invoked
         if is_new_streak and len(streaks) == streaks.maxlen:
             self._share_writes |= self._take_turns(*streaks)
+
+    def _record_first_writer(self, server: str) -> None:
+        """Without a fault, a contested first election may explain one change of the writer, but not two."""
+        if [server] != self._first_writers[-1:]:
+            self._first_writers.append(server)
+            self._rival = self._streaks[0] if self._streaks else None
+            self._share_writes |= len(self._first_writers) > 2
 
     def _take_turns(self, first: "_Streak", second: "_Streak", third: "_Streak") -> bool:
         """Whether writes went to one server, to another and back, which neither failovers nor a split brain explain."""
