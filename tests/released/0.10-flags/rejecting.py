@@ -1,6 +1,6 @@
 """A store whose second server accepts all requests. As a program: rejecting.py ADDRESS NAME FLAW
 
-With the flaw, the server does not acknowledge five of the appends, and later forgets the key.
+With the flaw, the server does not acknowledge three of the appends, and later forgets the key.
 """
 
 import socket
@@ -35,7 +35,7 @@ else:
                 response = "FOLLOWER"
             elif verb == "GET":
                 response = values.get(key, "NONE") if appends < 14 else "NONE"
-            elif verb == "APPEND" and 6 <= appends < 11:
+            elif verb == "APPEND" and 6 <= appends < 9:
                 response = "TIMEOUT"
             else:
                 values[key], response = values.get(key, "") * (verb == "APPEND") + value, "OK"
