@@ -333,8 +333,8 @@ TIME_SKIP_NS: Final = 30 * 3600 * SECOND
 """The length of a time skip: more than a day, so that daily timers expire too."""
 BURST_OPERATIONS: Final = 100
 """The number of successful operations in a burst. With large values, they fill a file of most servers."""
-OPERATIONS_BEFORE_UPGRADE: Final = 40
-"""The successful operations with which the old version fills its files."""
+OPERATIONS_BEFORE_UPGRADE, FILL_OPERATIONS = 40, 12
+"""The successful operations before an upgrade, and before the faults of a brief run."""
 RUSH_REQUESTS: Final = (6, 24)
 """The range for the number of unpaced requests that overlap a deploy or an operation. More would hide a lost write."""
 

@@ -24,6 +24,7 @@ from splitbrain.nemesis.plan import Aim, Move
 from splitbrain.nemesis.search_tuning import (
     BURST_OPERATIONS,
     DOWNTIME_NS,
+    FILL_OPERATIONS,
     FINAL_MOVE,
     INSTANT_NS,
     MAX_MOVE_ROUNDS,
@@ -58,7 +59,7 @@ class CrashPointController(SteppedController):
         )
         self.selector = CrashPointSelector(aim, model, self._unit_ids, test.seed, stalls_syncs=test.rules.stalls_syncs)
         # Stop no server before an initial blackout: a restart makes all files durable, which would hide missing syncs.
-        self.selector.is_held = test.rules.waits_for_blackout and aim.moves[:1] == ("blackout",)
+        self.selector.is_held = test.rules.waits_for_blackout and aim.moves[:1] in (("blackout",), ("fill",))
         self._aim = aim
         self._requests = requests
         self._has_failovers = model.failover != 0  # None means an unknown failover time, and 0 no failover.
@@ -154,9 +155,8 @@ class CrashPointController(SteppedController):
     def _upgrade(self) -> Steps:
         """Let the old version store data. Then upgrade each server, and stop it during the new version's start."""
         selector = self.selector
-        was_held, selector.is_held = selector.is_held, True
-        yield from self._burst(OPERATIONS_BEFORE_UPGRADE)
-        selector.is_held = False
+        was_held = selector.is_held
+        yield from self._fill(OPERATIONS_BEFORE_UPGRADE)
         for name in self._server_names:
             selector.watch_upgrade(name)
             self._inject(family="upgrade", on=name, lasts=DOWNTIME_NS)
@@ -166,6 +166,12 @@ class CrashPointController(SteppedController):
                 break
         selector.watch_upgrade("")
         selector.is_held = was_held
+
+    def _fill(self, operations: int = FILL_OPERATIONS) -> Steps:
+        """Store some data before any fault, so that even a short run has something to lose."""
+        self.selector.is_held = True
+        yield from self._burst(operations)
+        self.selector.is_held = False
 
     def _depose(self) -> Steps:
         """Isolate the leader with unreplicated writes, which it must discard when it returns."""
@@ -344,6 +350,7 @@ _MOVES: Final[Mapping[Move, Callable[[CrashPointController], Steps]]] = {
     "admin": CrashPointController._administer,
     "deploy": CrashPointController._deploy,
     "depose": CrashPointController._depose,
+    "fill": CrashPointController._fill,
     "idle": CrashPointController._idle,
     "wait": CrashPointController._wait,
     "oversleep": CrashPointController._oversleep,

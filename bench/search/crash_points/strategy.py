@@ -25,7 +25,7 @@ class CrashPointInjection(SearchStrategy):
         test = _planned(test, state.crash_points, enlarges_values=state.variant.large_values)
         if state.variant.is_brief and aim_of(test).enlarges_values:
             moves = tuple(move for move in aim_of(test).moves if move in BRIEF_MOVES)
-            test = with_aim(test, moves=moves, most=BRIEF_FAULTS)
+            test = with_aim(test, moves=("fill", *moves), most=BRIEF_FAULTS)
         return PlannedRun(test, SearchCost("aimed"), tuple(sorted(state.crash_points.unlocalized)))
 
     def replan(self, test: Test, stored_plan: Mapping[str, Any]) -> Test:

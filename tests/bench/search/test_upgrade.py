@@ -8,13 +8,15 @@ import migrating_store
 import pytest
 from traced import needs_tracer, require
 
-from splitbrain import Test, run
+from splitbrain import SECOND, Test, run
 from splitbrain.bench.campaign.execution.job import Job, run_job
 from splitbrain.bench.search.churn.planning import with_churn_plan
 from splitbrain.bench.search.coverage_table import CoverageTable
 from splitbrain.bench.search.crash_points.planning import first_aim, with_crash_point_plan
 from splitbrain.bench.search.hot_key import with_hot_key
+from splitbrain.bench.search.risky_settings import with_aim
 from splitbrain.bench.search.suspension.planning import with_suspension_plan
+from splitbrain.nemesis.search_tuning import FILL_OPERATIONS
 
 pytestmark = [needs_tracer, pytest.mark.slow]
 
@@ -47,6 +49,14 @@ def test_one_run_finds_an_interrupted_migration_whose_points_were_tried_elsewher
     row = run_job(Job(test=with_crash_point_plan(test, first_aim(test), table), localizes=True))
     assert (row.grade, row.sites.blamed) == ("invalid", (SITE,))
     assert f"{SITE} (upgrade)" in row.sites.tried
+
+
+def test_a_run_that_begins_with_a_fill_completes_it_before_its_first_fault():
+    result = run(with_aim(PLANNERS["aimed"](Test("migrating_store:system", seed=1)), moves=("fill", "restart"), most=2))
+    first_fault = min(effect.started for effect in result.record.effects)
+    assert result.grade == "valid"
+    before_faults = [op for op in result.history.operations if op.outcome == "ok" and op.completed <= first_fault]
+    assert sum(op.invoked >= SECOND for op in before_faults) >= FILL_OPERATIONS - 1  # One may have begun earlier.
 
 
 def test_a_correct_migration_survives_repeated_interruptions(upgraded):
