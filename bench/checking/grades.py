@@ -81,7 +81,7 @@ def failure_sentences(
     for finding in findings:
         location = "" if finding.is_check else f" at {finding.node}"
         yield finding, f"{finding.title}{location}: {finding.sentence}"
-    if liveness is not None and liveness.promised and not liveness.met:
+    if liveness is not None and liveness.is_violated:
         problem = "no recovery after the faults" if had_faults else "no service, even without faults"
         yield liveness, f"{problem}: {liveness.sentence}"
 

@@ -242,7 +242,7 @@ def _finders(path: Path, record: RunRecord) -> Iterator[str]:
     """Yield the `finder` of each failure of a stored run."""
     yield from read_checkers(path, "invalid")
     yield from (failure.finder for failure in inner_failures(record.crashes, record.findings))
-    if record.liveness.promised and not record.liveness.met:
+    if record.liveness.is_violated:
         yield LIVENESS
 
 

@@ -77,7 +77,7 @@ def pinned_tests(result: RunResult) -> Iterator[Test]:
         starts = [healed_at, *(effects[fault.unit].started or 0 for fault in absences[:-1]), record.liveness.since]
         first_probes = [next(_request(test, op) for op in after_heal if op.invoked >= start) for start in starts]
         yield from _pinned(result, under_faults + first_probes, (*faults, *absences), healed_at)
-    elif record.liveness.promised and not record.liveness.met:
+    elif record.liveness.is_violated:
         last_attempts = {(op.node, op.f): op for op in probes}
         missed = [_request(test, op) for op in last_attempts.values() if op.outcome != "ok"]
         yield from _pinned(result, under_faults + missed, faults, healed_at)

@@ -156,7 +156,7 @@ def failures_of(run: Graded) -> Iterator[Failure]:
     for verdict in sorted(invalid, key=lambda verdict: not verdict.evidence):
         yield _of_verdict(verdict, run.history, record.ended_at)
     yield from inner_failures(record.crashes, record.findings)
-    if record.liveness.promised and not record.liveness.met:
+    if record.liveness.is_violated:
         yield _of_liveness(record.liveness, record.ended_at)
 
 

@@ -128,6 +128,10 @@ class Liveness(msgspec.Struct, frozen=True, kw_only=True):
     """The first unserved request. The `notes` are the other parts of the `sentence`."""
     notes: tuple[str, ...] = ()
 
+    @property
+    def is_violated(self) -> bool:
+        return self.promised and not self.met
+
 
 class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
     """The stored summary of a checked run. Times are nanoseconds on the run's clock; reports show `started_at` as 0.

@@ -223,7 +223,7 @@ def _verdicts(record: "RunRecord", verdicts: Sequence[Verdict]) -> Iterator[Line
 
 def _liveness(record: "RunRecord") -> Iterator[Line]:
     if record.liveness.sentence:
-        tone: Tone = "plain" if record.liveness.met or not record.liveness.promised else "bad"
+        tone: Tone = "bad" if record.liveness.is_violated else "plain"
         yield Line(f"liveness: {sanitize_text(record.liveness.sentence)}", tone)
 
 

@@ -133,7 +133,7 @@ class _Builder:
                 yield step.position + 1, Event(id=0, time=step.time, kind="log", node=step.node, text=encodable(line))
         for crash in record.crashes:
             yield self._steps_through(crash.time), crash_event(crash)
-        if record.liveness.promised and not record.liveness.met:
+        if record.liveness.is_violated:
             text = f"liveness: {record.liveness.sentence}"
             yield self._steps_before(record.ended_at), Event(id=0, time=record.ended_at, kind="violation", text=text)
 
