@@ -1,5 +1,6 @@
 """Splits a call's arguments into the key, the inputs and the default result, however they were passed."""
 
+import threading
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from inspect import Parameter, Signature, signature
@@ -15,10 +16,12 @@ from .call_log import Call
 from .snapshots import Snapshot, Snapshots
 from .specification import INPUT_COUNTS, Specification, is_among
 
-_WAITING: Final = words("timeout block blocking retry")
+_WAITING: Final = words("timeout block blocking retry poll_interval")
 _EXPIRY: Final = words("ttl expire expires expiry expiration ex px")
 _AMOUNTS: Final = words("amount amt by count decrement delta diff inc incr increment n num number step v val value x")
 _ANY_ARGUMENTS: Final = signature(lambda *_args, **_kwargs: None)
+_NATIVE_ACQUIRES: Final = (type(threading.Lock()).acquire.__qualname__, type(threading.RLock()).acquire.__qualname__)
+_ACQUIRE_ARGUMENTS: Final = signature(lambda blocking=True, timeout=-1: None)
 
 
 class Arguments(Struct, frozen=True):
@@ -72,17 +75,22 @@ class ArgumentReader:
             if f in READ_OPS and (option.name == "default" or is_unnamed_default):
                 default = option.snapshot
             elif not option.is_default and not any(option is each for each in inputs):
-                self._require_harmless(call, option)
+                self._require_harmless(call, f, option)
         guess = _guessed_amount(f, inputs[0], candidates) if inputs and call.method else ""
         return Arguments(key, [argument.snapshot for argument in inputs], default, guess)
 
-    def _require_harmless(self, call: Call, option: _Argument) -> None:
+    def _require_harmless(self, call: Call, f: str, option: _Argument) -> None:
         """An option such as `nx=True` changes the meaning of a call, so ignoring it could cause a false alarm."""
+        if option.name in _WAITING:
+            return
         advice = "state the operation with record(), or verify with your own model"
         if _is_expiry(option):
             if self._specification.evicts is not None:
                 return
-            advice = "pass evicts=True to Recorder, or evicts=False if nothing expires during the test"
+            if f in COUNTER_OPS:
+                advice = f"pass evicts=False to Recorder if nothing expires during the test, {advice}"
+            else:
+                advice = "pass evicts=True to Recorder, or evicts=False if nothing expires during the test"
         elif not self._specification.keyed:
             advice = f"pass keyed=True to Recorder if the first argument is a key, {advice}"
         argument = option.name or repr(option.snapshot.value)
@@ -106,6 +114,8 @@ class ArgumentReader:
                 yield _Argument(name, snapshot, is_default=is_among(snapshot.source, (parameter.default,)))
 
     def _signature(self, method: Callable[..., object] | None) -> Signature:
+        if getattr(method, "__qualname__", "") in _NATIVE_ACQUIRES:
+            return _ACQUIRE_ARGUMENTS
         with suppress(TypeError, ValueError):  # Some built-in methods have no signature.
             if method is not None and method not in self._signatures:
                 self._signatures[method] = signature(method)

@@ -144,6 +144,12 @@ class CallLog:
             return self._await(start, partial(method, *args, **kwargs))
         return self.run(start(), partial(method, *args, **kwargs))
 
+    def run_unrecorded(self, name: str, body: Callable[[], object]) -> object:
+        """Shake a call of an ignored method, because it can still race with the others."""
+        self._shaker.before_call(name)
+        with self._shaker.during_call(name):
+            return body()
+
     def run(self, call: Call, body: Callable[[], object]) -> object:
         with self.running(call):
             result = body()

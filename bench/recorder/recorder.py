@@ -133,7 +133,7 @@ class Recorder:
     def record(self, name: str, /, *args: object, **kwargs: object) -> Iterator[Block]:
         """Record a block as one call of `name`. Calls to this recorder inside the block are part of that operation."""
         log, block = self.__log, Block()
-        if self.__skips(name):
+        if self.__is_in_block() or self.__ignores(name):
             yield block
             return
         call = log.start(log.caller(), name, None, args, kwargs)
@@ -212,7 +212,12 @@ class Recorder:
         return self.__invoke(name, MethodType(function, self.__target), *args)
 
     def __invoke(self, name: str, method: Callable[..., object], /, *args: object, **kwargs: object) -> Any:
-        result = method(*args, **kwargs) if self.__skips(name) else self.__log.invoke(name, method, args, kwargs)
+        if self.__is_in_block():
+            result = method(*args, **kwargs)
+        elif self.__ignores(name):
+            result = self.__log.run_unrecorded(name, partial(method, *args, **kwargs))
+        else:
+            result = self.__log.invoke(name, method, args, kwargs)
         return self.__proxied(result)
 
     def __proxied(self, result: object) -> object:
@@ -223,13 +228,16 @@ class Recorder:
         target = self.__target
         if not has_attribute(target, "__enter__") and not has_attribute(target, "__aenter__"):
             raise UsageError(f"{self!r} wraps no context manager: omit `with`, or use `with recorder.record(name)`")
-        has_lock_methods = has_attribute(target, "acquire") and has_attribute(target, "release")
+        declared = self.__specification.names.values()
+        has_lock_methods = all(has_attribute(target, f) or f in declared for f in ("acquire", "release"))
         is_lock = has_lock_methods and not self.__specification.keyed
         return Recorder.record(self, name) if is_lock else nullcontext()
 
-    def __skips(self, name: str) -> bool:
-        is_in_block = not self.__open_blocks.isdisjoint(_ENCLOSING_BLOCKS.get())
-        return is_in_block or self.__specification.names.get(name) == IGNORED_OPERATION
+    def __is_in_block(self) -> bool:
+        return not self.__open_blocks.isdisjoint(_ENCLOSING_BLOCKS.get())
+
+    def __ignores(self, name: str) -> bool:
+        return self.__specification.names.get(name) == IGNORED_OPERATION
 
 
 def _initial_contents(

@@ -6,6 +6,7 @@ A waiting call has had no effect yet. So a consumer is stuck if the completed ca
 import asyncio
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence, Set
+from threading import Thread
 from time import monotonic, sleep
 from typing import Final
 
@@ -33,6 +34,7 @@ _REMOVALS: Final = words("dequeue pop")
 _MAY_WAIT: Final = _INSERTS | _REMOVALS | words("peek acquire join")
 _CAPACITIES: Final = ("maxsize", "max_size", "capacity", "_maxsize", "_max_size", "_capacity")
 _MAX_STACKS: Final = 8
+_PROPERTY_SECONDS: Final = 1.0
 
 
 def settle(
@@ -140,10 +142,11 @@ def _queue_waits(
             fewest[key] -= count
             most[key] -= count
 
+    capacity = _capacity(target) if any(operation.f in _INSERTS for operation in waiting.values()) else 0
     for call, operation in waiting.items():
         initial = _initial_size(translation, operation.key)
         if operation.f in _INSERTS:
-            is_blocked = 0 < _capacity(target) <= initial + most[operation.key]
+            is_blocked = 0 < capacity <= initial + most[operation.key]
         else:
             is_blocked = operation.f in {*_REMOVALS, "peek"} and initial + fewest[operation.key] <= 0
         if is_blocked and call.may_block:
@@ -151,9 +154,16 @@ def _queue_waits(
 
 
 def _capacity(target: object) -> int:
-    """Return a queue's size limit, or 0. Properties are skipped, because they may need the lock of a stuck call."""
-    names = (name for name in _CAPACITIES if not isinstance(getattr(type(target), name, None), property))
-    return next((limit for name in names if isinstance(limit := optional_attribute(target, name), int)), 0)
+    """Return a queue's size limit, or 0. Another thread reads it, because a property may need a stuck call's lock."""
+    limits: list[object] = []
+
+    def read_limits() -> None:
+        limits.extend(optional_attribute(target, name) for name in _CAPACITIES)
+
+    reader = Thread(target=read_limits, daemon=True)
+    reader.start()
+    reader.join(_PROPERTY_SECONDS)
+    return next((limit for limit in limits if isinstance(limit, int)), 0)
 
 
 def _lock_waits(

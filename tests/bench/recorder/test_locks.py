@@ -144,3 +144,26 @@ def test_a_holder_whose_next_acquire_raises(error, options, releases, failure):
         lock.release()
     with expecting(failure):
         lock.verify("reentrant-mutex")
+
+
+@pytest.mark.parametrize("make_lock", [threading.Lock, threading.RLock])
+def test_positional_options_of_a_native_acquire(make_lock):
+    lock = Recorder(make_lock())
+    lock.acquire(False)
+    lock.release()
+    lock.acquire(True, 5)
+    assert [operation.f for operation in lock.verify("mutex")] == ["acquire", "release", "acquire"]
+
+
+def test_a_required_timeout_is_no_input():
+    lock = Recorder(SimpleNamespace(acquire=lambda timeout: True, release=lambda: None))
+    lock.acquire(timeout=1)
+    lock.release()
+    assert [operation.input for operation in lock.verify("mutex")] == [None, None]
+
+
+def test_with_records_a_lock_whose_methods_have_declared_names():
+    lock = Recorder(nullcontext(), f={"take": "acquire", "give": "release"})
+    with lock:
+        pass
+    assert [operation.f for operation in lock.verify("mutex")] == ["acquire", "release"]

@@ -3,6 +3,7 @@
 import asyncio
 import threading
 from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import nullcontext
 from random import Random
 from types import SimpleNamespace
 
@@ -165,3 +166,29 @@ def test_a_cancelled_reader_is_not_stuck(is_cancelled_by_test):
     with register.record("read") as call:
         call.result = 1
     assert len(asyncio.run(main()) or register.verify()) == 3
+
+
+@pytest.mark.parametrize("is_locked", [False, True])
+def test_a_capacity_may_be_a_property_that_needs_a_lock(monkeypatch, is_locked):
+    lock = threading.Lock()
+
+    class Jobs:
+        @property
+        def maxsize(self):
+            with lock:
+                return 1
+
+        def put(self, job):
+            return Future() if job == 3 else None
+
+        def get(self):
+            return 1
+
+    jobs = Recorder(Jobs())
+    jobs.put(1)
+    jobs.get()
+    jobs.put(2)
+    jobs.put(3)
+    monkeypatch.setattr(waits, "_PROPERTY_SECONDS", 0 if is_locked else None)
+    with lock if is_locked else nullcontext():
+        assert_verdict(jobs, "queue", may_wait=not is_locked)

@@ -156,3 +156,8 @@ def test_a_debugger_can_start_inside_a_call():
     assert "-77" in output
     assert "-88" in output
     assert "Unknown" not in output
+
+
+def test_an_ignored_method_is_paused_too(pauses):
+    Recorder(Counter(), f={"incr": None}).incr()
+    assert len(pauses) > 1
