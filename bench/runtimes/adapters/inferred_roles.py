@@ -32,7 +32,7 @@ class InferredRoles:
         for name, role in roles.items():
             server = self._servers[name]
             # A rejection is seen only when its operation ends, which can be a whole timeout later.
-            is_outdated = role == "follower" and op.time < (server.role_inferred_at or 0)
+            is_outdated = role == "follower" and op.time < max(server.role_inferred_at or 0, server.role_polled_at)
             if is_outdated or not server.up or server.blocked:
                 continue
             server.role_inferred_at = now if role == "leader" else op.time
