@@ -7,12 +7,14 @@ The user either writes each fault (`test.schedule`), or names the types of rando
 an `Effect`, which records its outcome: `started` is None if it never fired.
 """
 
+from collections import defaultdict
 from collections.abc import Iterator
 
 from splitbrain.nemesis.display import format_fault_detail
 from splitbrain.nemesis.fault import Effect, Fault, Trigger
 from splitbrain.nemesis.selection import NONE, SWARM, families_named
 from splitbrain.reports.model.caveat import Caveat
+from splitbrain.support.lists import listed
 
 from .run_metrics import RunMetrics
 
@@ -31,6 +33,7 @@ def missed_faults(run: RunMetrics) -> tuple[Caveat, ...]:
 
 
 def _unfired_in_schedule(run: RunMetrics) -> Iterator[str]:
+    units = defaultdict[tuple[str, str], list[str]](list)  # by fault type and reason
     for fault, effect in zip(run.finished.faults, run.finished.effects, strict=True):
         if effect.started is not None:
             continue
@@ -38,7 +41,9 @@ def _unfired_in_schedule(run: RunMetrics) -> Iterator[str]:
             reason = f"its `{fault.at.moment}` trigger did not occur in time; check the trigger"
         else:
             reason = "the run ended first; raise --time or --operations"
-        yield f"fault {fault.unit} ({fault.family}) never fired: {reason}"
+        units[fault.family, reason].append(str(fault.unit))
+    for (family, reason), ids in units.items():
+        yield f"{'faults' if len(ids) > 1 else 'fault'} {listed(ids)} ({family}) never fired: {reason}"
 
 
 def _unfired_types(run: RunMetrics) -> str:
