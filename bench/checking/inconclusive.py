@@ -205,6 +205,13 @@ def no_operation_under_faults(run: RunMetrics) -> str:
     return f"no operation ran while a fault was active ({faults}): {advice}"
 
 
+def no_upgrade(run: RunMetrics) -> str:
+    """The test asks for an upgrade, but no server ran the new version."""
+    if not run.test.upgrade or any(effect.family == "upgrade" for effect in run.effective_faults):
+        return ""
+    return "no server was upgraded: increase --time, or inject fewer faults"
+
+
 def no_fault_tested(run: RunMetrics) -> str:
     """No operation succeeded during a fault, and no write from before a fault's end was read after it.
 
@@ -253,6 +260,7 @@ RULES: Final[Sequence[tuple[Grade, str, Callable[[RunMetrics], str]]]] = (
     ("vacuous", UNREAD_SERVERS, too_few_readers),
     ("vacuous", "partly-stopped-serving", stopped_serving_one_kind),
     ("inert", "no-operation-under-faults", no_operation_under_faults),
+    ("inert", "no-fault-effect", no_upgrade),
     ("vacuous", "no-fault-tested", no_fault_tested),
     ("vacuous", "no-partition-tested", no_chance_of_split_brain),
 )
@@ -264,6 +272,7 @@ APPLICATION_RULES: Final[Sequence[tuple[Grade, str, Callable[[RunMetrics], str]]
     ("vacuous", "stopped-serving", stopped_serving),
     ("vacuous", "unread-keys", no_final_read),
     ("vacuous", "partly-stopped-serving", stopped_serving_one_kind),
+    ("inert", "no-fault-effect", no_upgrade),
     ("vacuous", "no-fault-tested", no_fault_tested),
 )
 """An application need not serve while its only database is away. Its runs test whether it recovers."""

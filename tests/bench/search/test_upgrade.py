@@ -6,6 +6,7 @@ from shutil import copy, which
 
 import migrating_store
 import pytest
+from msgspec.structs import replace
 from traced import needs_tracer, require
 
 from splitbrain import SECOND, Test, run
@@ -63,6 +64,12 @@ def test_a_correct_migration_survives_repeated_interruptions(upgraded):
     result = run(PLANNERS["aimed"](upgraded("correct")))
     assert result.grade == "valid"
     assert sum(effect.place.in_upgrade for effect in result.record.effects if effect.place) >= 3
+
+
+def test_a_run_that_ends_before_its_upgrade_is_inconclusive(upgraded):
+    result = run(PLANNERS["aimed"](replace(upgraded("lossy"), time=SECOND // 10)))
+    assert not result.record.effects
+    assert result.record.reason_code == "no-fault-effect"
 
 
 @pytest.mark.long
