@@ -66,7 +66,7 @@ inline std::string kernel_call(const Thread& thread) {
 
 inline void preempt(Thread& thread, const std::string& reason) {
     thread.node().warnings.insert(reason + ", and was interrupted by force, so this run cannot be reproduced exactly");
-    thread.node().was_preempted = true;
+    thread.is_preempted = thread.node().was_preempted = true;
     ptrace(PTRACE_INTERRUPT, thread.id, 0, 0);
 }
 
@@ -74,7 +74,7 @@ inline void preempt(Thread& thread, const std::string& reason) {
 struct WatchdogState {
     Time next_idle_check = never;     // the CPU time after which to check for an idle loop (spinning/idle_loops.hpp)
     Time start_time = -1, slept = 0;  // the process's CPU time at the first tick, and the time asleep in the kernel
-    bool is_preempted = false;
+    bool has_fired = false;
 };
 
 // The CPU time before a thread is first checked for an idle loop, such as a spin lock. A node that has had one is
@@ -88,7 +88,7 @@ inline Time first_idle_check(const Node& node) {
 inline int wait_for_stop(Thread& thread, WatchdogState& watchdog) {
     // After one preemption, the run is irreproducible anyway, so later ones need not wait long.
     Time limit = thread.node().was_preempted ? watchdog_period : first_preemption_limit;
-    auto& [next_idle_check, start_time, slept, is_preempted] = watchdog;
+    auto& [next_idle_check, start_time, slept, has_fired] = watchdog;
     int status;
     while (waitpid(thread.id, &status, __WALL) < 0) {
         if (errno != EINTR) check(-1, "waiting for a thread failed");
@@ -98,7 +98,7 @@ inline int wait_for_stop(Thread& thread, WatchdogState& watchdog) {
         Time used = cpu_time(thread.process);
         if (start_time < 0) start_time = used;
         if (state == 'S') slept += watchdog_period;
-        if (is_preempted) continue;
+        if (has_fired) continue;
         if (used - start_time + slept < limit) {
             if (used - start_time <= next_idle_check || state != 'R') continue;
             next_idle_check = (used - start_time) * 3 / 2;  // exponential backoff
@@ -108,7 +108,7 @@ inline int wait_for_stop(Thread& thread, WatchdogState& watchdog) {
         }
         preempt(thread, state == 'S' ? "blocked in system call " + kernel_call(thread) + ", which is not simulated"
                                      : "computed for 2 s without a system call");
-        is_preempted = true;
+        has_fired = true;
         shared_page->now += limit + watchdog_period;
     }
     handle_tick();
