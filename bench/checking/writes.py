@@ -10,8 +10,10 @@ from typing import Final
 
 from splitbrain.checkers.checker import Checker, model_in
 from splitbrain.checkers.models.model import Model
+from splitbrain.checkers.verdict import weakened
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Operation, Value
+from splitbrain.histories.transactions.columns import DELETE, IF_EMPTY, SCAN
 from splitbrain.histories.transactions.step_lists import are_steps
 
 WRITES: Final = frozenset({
@@ -45,7 +47,7 @@ def acknowledged_writes(operations: Sequence[Operation], checkers: Sequence[Chec
     # Without such a model, go by the names.
     if not any(map(is_write, operations)):
         return None
-    return [op for op in succeeded if is_write(op) and op.output is not False]
+    return [op for op in succeeded if is_write(op) and not _was_rejected(op)]
 
 
 def is_reading_transaction(op: Invocation) -> bool:
@@ -76,11 +78,34 @@ def written_keys(op: Invocation) -> Sequence[Value]:
 
 
 def _reads(model: Model, succeeded: Sequence[Operation]) -> set[int]:
-    """Return the indices of the operations for which `model.is_read` holds. A model without this hint has none."""
+    """Return the indices of the operations that `model.is_read` identifies. A model without this hint has none.
+
+    The hint is about the model's state, which may learn from a response, as when a `get` reveals an object's tag. That
+    changes nothing in the system, so an operation is also a read if it would be one without its response.
+    """
+    known = [op for op in succeeded if op.f in model.functions]
+    reads: set[int] = set()
     with suppress(Exception):  # The checker reports model exceptions and malformed responses.
-        return {op.index for op in succeeded if op.f in model.functions and model.is_read(op)}
-    return set()
+        reads |= {op.index for op in known if model.is_read(op)}
+        reads |= {op.index for op in known if op.index not in reads and model.is_read(weakened(op))}
+    return reads
 
 
 def _may_write(operation: Operation, model: Model) -> bool:
-    return (operation.f in model.functions or is_write(operation)) and operation.output is not False
+    return (operation.f in model.functions or is_write(operation)) and not _was_rejected(operation)
+
+
+def _was_rejected(operation: Operation) -> bool:
+    """Whether the response is false, or shows that the condition of each writing step of a transaction was unmet."""
+    steps = operation.output
+    if not (operation.f == "txn" and steps and isinstance(steps, tuple) and are_steps(steps)):
+        return operation.output is False
+    has_rows = was_unmet = False
+    for f, *_, result in (step for step in steps if isinstance(step, tuple)):
+        if f == SCAN:
+            has_rows = bool(result)
+        elif (f == IF_EMPTY and has_rows) or (f == DELETE and result is False):
+            was_unmet = True
+        elif f not in READS:
+            return False
+    return was_unmet

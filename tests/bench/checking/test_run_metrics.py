@@ -12,6 +12,7 @@ from splitbrain.bench.definition.generators import Repeat, Request
 from splitbrain.bench.definition.workload import Calls, Workload
 from splitbrain.bench.storage.run_directory import read_results
 from splitbrain.checkers.linearizability import linearizable
+from splitbrain.checkers.models.object_stores import object_store
 from splitbrain.checkers.models.registers import register
 from splitbrain.histories.event import Completion, Invocation
 from splitbrain.histories.history import History
@@ -188,6 +189,12 @@ def operations(*calls: tuple) -> tuple:
 
 
 OWN = replace(register(), functions={"look", "store"}, is_read=lambda operation: operation.f == "look")
+NEEDS_RESPONSES = replace(OWN, is_read=lambda operation: operation.output[0])
+EMPTY_SCAN, INSERT = ("scan", (0, 9), ()), ("w-if-empty", 1, 1)
+
+
+def transaction(*steps: tuple) -> tuple:
+    return "txn", steps, "ok", steps
 
 
 @pytest.mark.parametrize(
@@ -201,6 +208,10 @@ OWN = replace(register(), functions={"look", "store"}, is_read=lambda operation:
         ([("look", None, "ok", 1), ("store", 1, "ok", None)], None, None),
         ([("txn", (("r", 1, None),), "ok", None), ("txn", (("append", 1, 2),), "ok", None)], None, [1]),
         ([("txn", (("r", 1, None),), "ok", None), ("txn", (("w", 1, 2),), "fail", None)], None, []),
+        ([("get", None, "ok", (1, "a")), ("put", 1, "ok", "a"), ("create", 2, "ok", False)], object_store(), [1]),
+        ([("look", None, "ok", (True,)), ("store", 1, "ok", (False,))], NEEDS_RESPONSES, [1]),
+        ([transaction(EMPTY_SCAN, INSERT), transaction(("scan", (0, 9), ((2, 1),)), INSERT)], None, [0]),
+        ([transaction(("delete", 1, False)), transaction(("delete", 1, False), ("w", 1, 2))], None, [1]),
     ],
 )
 def test_writes_are_known_by_the_model_or_by_their_names(calls: list, model: object, writes: list | None) -> None:

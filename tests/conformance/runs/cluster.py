@@ -14,7 +14,13 @@ KILL = Fault(family="kill", on="s3", at="100ms", lasts="1s")
 
 def run_against(make_store, workload, seed, **options):
     """Return the result of a run, and whether the store's defect occurred in it."""
-    observer = DefectObserver()
+    result, store = run_with_store(make_store, workload, seed, **options)
+    return result, store is not None and store.has_defect
+
+
+def run_with_store(make_store, workload, seed, **options):
+    """Return the result of a run, and its store. That is None if it got no request."""
+    observer = StoreObserver()
 
     def deploy(servers, bug):
         nodes = dict.fromkeys(SERVERS, Node) | {"s1": partial(Server, make_store)}
@@ -33,7 +39,7 @@ def run_against(make_store, workload, seed, **options):
     options = {"faults": KILL, "operations": OPERATIONS, "clients": CLIENTS, "timeout": "1s"} | options
     with patch.dict(globals(), system=system):  # A test refers to its system by name.
         result = run(f"{__name__}:system", workload=workload, seed=seed, **options)
-    return result, observer.has_defect
+    return result, observer.store
 
 
 class Request(Message, frozen=True):
@@ -51,16 +57,16 @@ class Response(Message, frozen=True):
     output: Value
 
 
-class DefectObserver:
+class StoreObserver:
     """A monitor that reports no violation, and so leaves the verdict to the workload."""
 
     name = "defect"
     initial = None
     events = frozenset({Request})
-    has_defect = False
+    store = None
 
     def observe(self, state, event, node, node_id):
-        self.has_defect = node.store.has_defect
+        self.store = node.store
 
 
 class Server(Node):
