@@ -21,8 +21,8 @@ class FaultPacer:
     Faults continue until the unserved time exceeds the served time by a margin. All of them then end, and new ones wait
     until the served time has caught up. The margin shrinks with the longest recovery observed in the run.
 
-    Times are nanoseconds since the start of the run. `expected` is the planned length of the fault phase, and
-    `interval` the mean time between two invocations.
+    Times are nanoseconds. `expected` is the planned length of the fault phase, and `interval` the mean time between two
+    invocations.
     """
 
     def __init__(self, expected: int, interval: int) -> None:
@@ -32,9 +32,14 @@ class FaultPacer:
         self._silence = max(MAX_SILENCE_NS, MAX_SILENT_INTERVALS * interval)
         # The time from the end of the faults to the next success. This first guess grows with the observed times.
         self._recovery = expected // 6
-        self._served_time = 0
-        self._last_success_at = 0
+        self._started_at = self._last_success_at = self._served_time = 0
         self._faults_ended_at: int | None = None
+
+    def begin(self, now: int) -> None:
+        """Start the fault phase. Earlier time, such as a warm-up, counts neither as served nor as unserved."""
+        self.waiting = True
+        self._started_at = self._last_success_at = now
+        self._served_time = 0
 
     def expect_recovery(self, recovery: int) -> None:
         """Raise the estimated recovery time to at least `recovery`."""
@@ -48,7 +53,7 @@ class FaultPacer:
             self._recovery = max(self._recovery, now - self._faults_ended_at)
         self._last_success_at = now
         self._faults_ended_at = None
-        if self.waiting and 2 * self._served_time >= now:  # The served time has caught up with the unserved time.
+        if 2 * self._served_time >= now - self._started_at:  # The served time has caught up with the unserved time.
             self.waiting = False
 
     @property
@@ -58,7 +63,7 @@ class FaultPacer:
         # that. The excess may reach a third of the phase: two thirds unserved, minus one third served. The minimum of a
         # twentieth leaves faults some time even if recovery is very slow.
         margin = max(self._expected // 20, self._expected // 3 - self._recovery)
-        return max(self._last_success_at + self._silence, 2 * self._served_time + margin)
+        return max(self._last_success_at + self._silence, self._started_at + 2 * self._served_time + margin)
 
     def end(self, now: int) -> None:
         """Record that all faults were ended, so that clients can be served."""

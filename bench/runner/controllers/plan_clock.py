@@ -25,18 +25,21 @@ class PlanClock:
     `waited` is the total time spent waiting for clients to be served again. Without a `pacer`, it stays 0.
     """
 
-    __slots__ = ("_delay", "_now", "_outages", "_pacer", "waited")
+    __slots__ = ("_delay", "_now", "_outages", "_pacer", "_started_at", "waited")
 
     def __init__(self, outages: OutageController, pacer: FaultPacer | None) -> None:
         self.waited = 0
         self._outages = outages
         self._pacer = pacer
         self._delay = 0  # runtime time minus schedule time
-        self._now = 0
+        self._now = self._started_at = 0
 
     def begin(self, now: int) -> None:
         """Make `now` time 0 of the schedule."""
-        self._now = self._delay = now
+        self._now = self._delay = self._started_at = now
+        self.waited = 0
+        if self._pacer is not None:
+            self._pacer.begin(self._time_without_outages)
 
     def advance(self, now: int) -> None:
         """Advance to `now`. While the clock is paused, the elapsed time delays the schedule."""
@@ -90,8 +93,8 @@ class PlanClock:
         was_waiting = self._pacer.waiting
         self._pacer.record_success(self._time_without_outages)
         if was_waiting and not self._pacer.waiting and upcoming is not None:
-            # The wait is over. Make up for lost time by jumping to the next fault, but not past the runtime's clock.
-            self._delay -= max(0, min(self._delay, upcoming - self.time))
+            # The wait is over. Make up for lost time by jumping to the next fault, but never ahead of its time.
+            self._delay -= max(0, min(self._delay - self._started_at, upcoming - self.time))
 
     @property
     def _time_without_outages(self) -> int:
