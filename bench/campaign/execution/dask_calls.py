@@ -6,10 +6,12 @@ import re
 from collections.abc import Callable
 from concurrent.futures import Future
 from importlib import import_module
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
 from splitbrain.errors import UsageError
 from splitbrain.support.installation import install_command
+
+T = TypeVar("T")
 
 CALL_TIMEOUT_SECONDS: Final = 10
 ADDRESS: Final = re.compile(r"(?:(?:tcp|tls)://)?(?:\[[^]]+\]|[^/:\[\]]+):\d+")
@@ -33,10 +35,11 @@ def connect(address: str) -> Any:
         raise UsageError(f"{address}: no Dask scheduler responds: {error}") from None
 
 
-def start_call(client: Any, worker: str, function: Callable[..., None], *arguments: object) -> Future[None]:
+def start_call(client: Any, worker: str, function: Callable[..., T], *arguments: object) -> Future[T]:
     """Call a function on one worker, outside its task queue. `Client.run` would wait forever for a frozen worker."""
 
-    async def call() -> None:
-        await client.run(function, *arguments, workers=[worker], asynchronous=True)
+    async def call() -> T:
+        results: dict[str, T] = await client.run(function, *arguments, workers=[worker], asynchronous=True)
+        return results[worker]
 
     return asyncio.run_coroutine_threadsafe(call(), client.loop.asyncio_loop)

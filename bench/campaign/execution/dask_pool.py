@@ -10,8 +10,9 @@ the worker for each task itself, and tracks the state of every worker:
     frozen      A ping failed or timed out, in any other state.     setting up, when it responds again
 
 A worker that cannot run the tests is *excluded* for the rest of the campaign. If a worker is lost or frozen, its jobs
-are submitted again, and a late reply is ignored. Dask's callbacks only fill queues, so all other state belongs to the
-thread that calls `wait`.
+are submitted again, and a late reply is ignored. A worker that Dask has *paused* for its memory use still finishes its
+running tasks but starts no others, so only those move. Dask's callbacks only fill queues, so all other state belongs to
+the thread that calls `wait`.
 
 The *bundle* is an archive of the user's code. An *early row* reports a failure while its job still analyzes it.
 """
@@ -63,12 +64,13 @@ class _Worker:
     state: Literal["joined", "setting up", "ready", "frozen"] = "joined"
     refusal: str = ""
     """The reason why the worker is excluded, or empty."""
-    ping: Future[None] | None = None
+    is_paused: bool = False
+    ping: Future[list[str] | None] | None = None
     pinged_at: float = -inf
 
     @property
     def is_usable(self) -> bool:
-        return self.state != "frozen" and not self.refusal
+        return self.state != "frozen" and not self.is_paused and not self.refusal
 
 
 @dataclass
@@ -184,7 +186,7 @@ class Cluster:
         return rows
 
     def _start(self) -> None:
-        """Wait until one of the present workers is ready."""
+        """Wait until one of the present workers is ready. If they are only paused, `wait` gives them time to resume."""
         with self._scheduler_errors():
             try:
                 self._client.run_on_scheduler(dask_worker.ping, callback_timeout=SCHEDULER_TIMEOUT_SECONDS)
@@ -196,7 +198,7 @@ class Cluster:
         self._process_events(0)
         while self.threads and not self._free_threads():
             self._process_events(TICK_SECONDS)
-        if self._workers and not self.threads:
+        if self._workers and not self.threads and not self._has_paused_workers:
             message = self._warnings[0]
             if len(self._workers) > 1:
                 message += f"; the other {len(self._workers) - 1} cannot run the tests either"
@@ -238,17 +240,22 @@ class Cluster:
         elapsed = time.monotonic() - worker.pinged_at
         if worker.ping is None:
             if elapsed > PING_INTERVAL_SECONDS and self._needs_pings(worker):
-                worker.ping = start_call(self._client, worker.address, dask_worker.ping)
+                keys = [future.key for future, task in self._tasks.items() if task.worker is worker]
+                worker.ping = start_call(self._client, worker.address, dask_worker.ping, keys)
                 worker.pinged_at = time.monotonic()
         elif worker.ping.done():
-            error = worker.ping.exception()
-            worker.ping = None
+            ping, worker.ping = worker.ping, None
+            error = ping.exception()
             if isinstance(error, OSError):
                 self._mark_frozen(worker)
             elif error is not None:
                 self._exclude(worker, worker.address, f"it {_not_installed(error)}")
-            elif worker.state in ("joined", "frozen") and not worker.refusal:
-                self._submit_setup(worker)
+            elif (unstarted := ping.result()) is not None:
+                self._mark_paused(worker, unstarted)
+            else:
+                worker.is_paused = False
+                if worker.state in ("joined", "frozen") and not worker.refusal:
+                    self._submit_setup(worker)
         elif elapsed > WORKER_TIMEOUT_SECONDS:
             self._mark_frozen(worker)
 
@@ -258,10 +265,30 @@ class Cluster:
 
     def _mark_frozen(self, worker: _Worker) -> None:
         if worker.state != "frozen":
-            worker.state = "frozen"
+            worker.state, worker.is_paused = "frozen", False
             reason = f"the worker {worker.address} does not respond"
             self._warnings.append(f"{reason}: it gets no tests until it recovers or you restart it")
             self._abandon(worker, reason)
+
+    def _mark_paused(self, worker: _Worker, unstarted: Sequence[str]) -> None:
+        """Give the batches with these task keys to other workers. The worker finishes its other batches."""
+        reason = f"Dask has paused the worker {worker.address} for its memory use"
+        if not worker.is_paused:
+            worker.is_paused = True
+            self._warnings.append(f"{reason}: it gets no tests until it resumes")
+        if worker.state != "ready":
+            if worker.state == "setting up":
+                self._abandon(worker, reason)
+            worker.state = "joined"
+        for future, task in [*self._tasks.items()]:
+            if task.batch and future.key in unstarted:
+                del self._tasks[future]
+                future.release()
+                self._queue.batches.appendleft(task.batch)
+
+    @property
+    def _has_paused_workers(self) -> bool:
+        return any(worker.is_paused and not worker.refusal for worker in self._workers.values())
 
     def _abandon(self, worker: _Worker, reason: str) -> None:
         """Reschedule the worker's jobs. Restart the other setup tasks, which may wait for its copy of the bundle."""
@@ -286,7 +313,7 @@ class Cluster:
     def _free_threads(self) -> list[_Worker]:
         """Each ready worker, once for every thread without a task."""
         used = Counter(task.worker.address for task in self._tasks.values())
-        ready = (worker for worker in self._workers.values() if worker.state == "ready" and not worker.refusal)
+        ready = (worker for worker in self._workers.values() if worker.state == "ready" and worker.is_usable)
         return [worker for worker in ready for _ in range(worker.threads - used[worker.address])]
 
     def _exclude(self, worker: _Worker, name: str, reason: str) -> None:
@@ -302,10 +329,10 @@ class Cluster:
             self._warn(f"{self._address} has no usable workers; waiting up to {self._worker_wait_seconds:g} s for one")
             self._demand = self._client.submit(int, pure=False)  # An adaptive cluster starts workers only for tasks.
         elif time.monotonic() - self._without_workers_since > self._worker_wait_seconds:
-            raise ConnectionError(
-                f"{self._address} has no usable workers: start `dask worker {self._address}`, "
-                "or increase --wait-for-workers"
-            )
+            advice = f"start `dask worker {self._address}`"
+            if self._has_paused_workers:
+                advice = "restart the paused ones with a higher --memory-limit"
+            raise ConnectionError(f"{self._address} has no usable workers: {advice}, or increase --wait-for-workers")
 
     # Tasks
 

@@ -71,8 +71,16 @@ def run_batch(campaign: str, jobs: bytes) -> bytes:
         return session.run(msgspec.json.decode(jobs, type=list[Job]))
 
 
-def ping() -> None:
-    """Show that this worker responds and can load Splitbrain. A task that it cannot unpickle could crash it."""
+def ping(keys: Sequence[str] = (), dask_worker: Any = None) -> list[str] | None:
+    """Show that this worker responds and can load Splitbrain. A task that it cannot unpickle could crash it.
+
+    If Dask has paused the worker for its memory use, return the tasks in `keys` that it has not started. Otherwise
+    return None. Dask recognizes the argument `dask_worker` by its name.
+    """
+    if dask_worker.status.name != "paused":
+        return None
+    tasks = dask_worker.state.tasks
+    return [key for key in keys if key not in tasks or tasks[key].state not in ("executing", "memory", "error")]
 
 
 def close(campaign: str) -> None:
