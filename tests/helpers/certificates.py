@@ -6,12 +6,13 @@ from pathlib import Path
 from traced import require
 
 
-def create_certificate(folder: Path, name: str) -> Path:
-    """Write NAME.crt and NAME.key for the host NAME.test, valid for 30 days. Return NAME.pem, which has both."""
+def create_certificate(folder: Path, name: str, address: str = "") -> Path:
+    """Write NAME.crt and NAME.key for NAME.test and an IP address, valid for 30 days. Return NAME.pem with both."""
     require("openssl")
+    names = f"DNS:{name}.test,IP:{address}" if address else f"DNS:{name}.test"
     command = (
         f"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 30 -subj /CN={name}.test "
-        f"-addext subjectAltName=DNS:{name}.test -keyout {name}.key -out {name}.crt"
+        f"-addext subjectAltName={names} -keyout {name}.key -out {name}.crt"
     )
     subprocess.run(command.split(), cwd=folder, check=True, capture_output=True)
     both = folder / f"{name}.pem"

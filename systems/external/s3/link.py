@@ -5,9 +5,11 @@ cloud metadata service. A test must never reach another account or host that way
 """
 
 import os
+import warnings
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from functools import cache
+from ssl import CERT_NONE, SSLContext
 from typing import Any, Final, TypeAlias
 
 from botocore import UNSIGNED
@@ -17,6 +19,7 @@ from botocore.exceptions import BotoCoreError, ClientError
 from botocore.loaders import Loader
 from botocore.session import Session
 from botocore.tokens import TokenProviderChain
+from urllib3.exceptions import InsecureRequestWarning
 
 from ...database import Site
 from ..drivers import DRIVER_TIMEOUT_FRACTION, error_summary, is_strict
@@ -31,7 +34,6 @@ LOCAL_SETTINGS: Final = {"user": "splitbrain", "password": "splitbrain", "databa
 def create_client(site: Site) -> Link:
     """Create a client for this server. Without a user, its requests are unsigned."""
     settings = site.settings or LOCAL_SETTINGS
-    mode = settings.get("tls", "off")
     strict = {"retries": {"total_max_attempts": 1}} if is_strict(site) else {}
     config = Config(
         signature_version="s3v4" if "user" in settings else UNSIGNED,
@@ -40,7 +42,6 @@ def create_client(site: Site) -> Link:
         ignore_configured_endpoint_urls=True,
         connect_timeout=site.timeout * DRIVER_TIMEOUT_FRACTION,
         read_timeout=site.timeout * DRIVER_TIMEOUT_FRACTION,
-        client_cert=(settings["cert"], settings.get("key")) if "cert" in settings else None,
         request_checksum_calculation="when_required",  # many other stores do not know Amazon's newer checksums
         **strict,
     )
@@ -50,13 +51,15 @@ def create_client(site: Site) -> Link:
     session.register_component("token_provider", TokenProviderChain([]))
     if "user" in settings:
         session.set_credentials(settings["user"], settings.get("password", ""), settings.get("token"))
-    return session.create_client(
+    client = session.create_client(
         "s3",
         region_name=settings.get("region", "us-east-1"),
-        endpoint_url=f"{'http' if mode == 'off' else 'https'}://{site.endpoint}",
-        verify=mode != "unverified" and settings.get("ca", True),
+        endpoint_url=f"{'http' if settings.get('tls', 'off') == 'off' else 'https'}://{site.endpoint}",
         config=config,
     )
+    if site.tls is not None:
+        _use_tls_context(client, site.tls)
+    return client
 
 
 @contextmanager
@@ -85,6 +88,22 @@ def error_message(error: Exception) -> str:
     if isinstance(error, ClientError):
         return f"{error_code(error)}: {error.response.get('Error', {}).get('Message', '')}"
     return error_summary(error).partition(': "http')[0]  # Drop the URL that botocore appends.
+
+
+def _use_tls_context(client: Link, context: SSLContext) -> None:
+    """Make the context alone decide which servers are trusted.
+
+    botocore has no option for this. Its `verify` always checks the host name, and ignores the system's certificates.
+    """
+    transport = client._endpoint.http_session
+    transport._setup_ssl_cert = lambda *_: None  # It would add botocore's own certificates to the context.
+    transport._manager.connection_pool_kw |= {
+        "ssl_context": context,
+        "cert_reqs": context.verify_mode,
+        "assert_hostname": None if context.check_hostname else False,
+    }
+    if context.verify_mode == CERT_NONE:
+        warnings.simplefilter("ignore", InsecureRequestWarning)
 
 
 @cache

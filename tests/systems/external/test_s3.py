@@ -2,12 +2,14 @@
 
 import hashlib
 import socket
+import ssl
 import threading
-from contextlib import closing
+from contextlib import closing, nullcontext
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import parse_qs, urlsplit
 
 import pytest
+from certificates import create_certificate
 from msgspec.structs import replace
 
 from splitbrain import Invocation, Refused, Test, Unknown, UsageError, run
@@ -47,8 +49,10 @@ class Store(ThreadingHTTPServer):
 
     salt, conditions, failure, like_ceph = b"", True, None, False
 
-    def __init__(self):
+    def __init__(self, tls=None):
         super().__init__(("127.0.0.1", 0), Handler)
+        if tls is not None:
+            self.socket = tls.wrap_socket(self.socket, server_side=True)
         self.objects, self.requests, self.lock = {}, [], threading.Lock()
         self.place = f"127.0.0.1:{self.server_port}"
         threading.Thread(target=self.serve_forever, args=(0.01,), daemon=True).start()
@@ -206,6 +210,59 @@ def test_a_store_that_ignores_conditions_is_found(store, conditions, grade, work
     record = run(replace(test, workload=workload)).record
     assert record.grade == grade, record.sentence
     assert store.objects == {"other": b"1"}
+
+
+@pytest.fixture(scope="module")
+def certificates(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("certificates")
+    create_certificate(folder, "local", address="127.0.0.1")
+    create_certificate(folder, "other")
+    return folder
+
+
+def server_context(certificate):
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(certificate)
+    return context
+
+
+@pytest.mark.slow
+@pytest.mark.filterwarnings("error")
+@pytest.mark.parametrize(
+    ("presented", "query", "variables", "is_trusted"),
+    [
+        ("local", "ca=local.crt", {}, True),
+        ("local", "tls=on", {"SSL_CERT_FILE": "local.crt"}, True),
+        ("local", "tls=on", {"AWS_CA_BUNDLE": "local.crt"}, False),
+        ("local", "ca=other.crt", {"SSL_CERT_FILE": "local.crt"}, False),
+        ("local", "tls=ca&ca=other.crt", {}, False),
+        ("other", "ca=other.crt", {}, False),
+        ("other", "tls=ca&ca=other.crt", {}, True),
+        ("other", "tls=ca", {"SSL_CERT_FILE": "other.crt"}, True),
+        ("other", "tls=unverified", {}, True),
+    ],
+)
+def test_the_tls_settings_decide_which_server_is_trusted(
+    certificates, presented, query, variables, is_trusted, monkeypatch
+):
+    monkeypatch.chdir(certificates)
+    for name, value in variables.items():
+        monkeypatch.setenv(name, value)
+    with closing(Store(server_context(f"{presented}.pem"))) as store:
+        with nullcontext() if is_trusted else pytest.raises(Refused, match="CERTIFICATE_VERIFY_FAILED"):
+            invoke(f"s3s://key:secret@{store.place}/shop?{query}", "read")
+        assert len(store.requests) == is_trusted
+
+
+@pytest.mark.slow
+def test_a_client_certificate_is_presented(certificates, monkeypatch):
+    monkeypatch.chdir(certificates)
+    context = server_context("local.pem")
+    context.verify_mode = ssl.CERT_REQUIRED
+    context.load_verify_locations("other.crt")
+    with closing(Store(context)) as store:
+        invoke(f"s3s://key:secret@{store.place}/shop?ca=local.crt&cert=other.crt&key=other.key", "read")
+        assert len(store.requests) == 1
 
 
 @pytest.mark.slow
