@@ -68,11 +68,12 @@ def system_of(name: str, options: Mapping[str, str], workload: str | None, rules
     """Return the system of a compose file for these options and this workload. Raises UsageError."""
     # `compose.yaml#cache` chooses the database for a bundled client.
     path, _, choice = name.partition("#")
+    rules = rules or CompatFlags()
     with at_key(path):
-        loaded = _load(Path(path), options, rules or CompatFlags())
+        loaded = _load(Path(path), options, rules)
         if workload in (None, TESTS) or ":" in workload:  # A name with a colon is a user's `module:attribute`.
             return _with_tests(loaded, options.get(TEMPLATE_OPTION, ""))
-        return _with_bundled_client(loaded, workload, choice)
+        return _with_bundled_client(loaded, workload, choice, rules)
 
 
 def hashes_of(name: str, options: Mapping[str, str]) -> dict[str, str]:
@@ -163,7 +164,7 @@ def _with_tests(loaded: _LoadedProject, template_name: str) -> System:
     )
 
 
-def _with_bundled_client(loaded: _LoadedProject, workload: str, choice: str) -> System:
+def _with_bundled_client(loaded: _LoadedProject, workload: str, choice: str, rules: CompatFlags) -> System:
     # A client for `register` also supports `read_write`, for example, which uses a subset of its operations.
     base_workload = next((name for name, included in INCLUDED.items() if workload in included), workload)
     client, database_services = client_for(base_workload, loaded.project.services, choice)
@@ -172,7 +173,7 @@ def _with_bundled_client(loaded: _LoadedProject, workload: str, choice: str) -> 
     database_groups = {base_application.services[name].group for name in database_services}
     groups = {name: replace(group, clients=name in database_groups) for name, group in base_application.groups.items()}
     application = WithBundledClient(**vars(replace(base_application, groups=groups)), client=client)
-    options = {**_options_of(loaded), **{name: bundled.system.options[name] for name in bundled.options}}
+    options = {**_options_of(loaded), **bundled.option_values(rules)}
     system = _system(
         loaded, application, workloads=bundled.system.workloads, options=options, defaults=bundled.system.defaults
     )

@@ -127,6 +127,8 @@ class CompatFlags(Struct, frozen=True):
     """Whether a search follows bench/search/rotation.py, has hot-key runs, and keeps its strategies in an upgrade."""
     bounds_early_heal: bool = True
     """Whether the live check of `heal_on_violation` soon leaves an expensive key to the final check."""
+    reads_zookeeper_with_write: bool = True
+    """Whether the client for a running or Compose ZooKeeper defaults to `reads=with-write`, instead of `sync`."""
 
 
 _PLANNER_9: Final = CompatFlags(
@@ -137,6 +139,7 @@ _PLANNER_9: Final = CompatFlags(
     infers_leader=False,
     rotates_search=False,
     bounds_early_heal=False,
+    reads_zookeeper_with_write=False,
 )
 _PLANNER_8: Final = replace(
     _PLANNER_9,

@@ -8,6 +8,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final, TypeAlias
 
+from splitbrain.compat.flags import CompatFlags
+
 from ..cluster import Risk
 from ..database import Adapter, Connection, Site
 from ..system import System
@@ -67,6 +69,10 @@ class ClusterClient:
         """The adapter that starts bundled servers of this database. Its client-side methods are reused here."""
         assert self.system.database is not None
         return self.system.database
+
+    def option_values(self, rules: CompatFlags) -> dict[str, tuple[str, ...]]:
+        """Return the values of each of `options`. The first is the default, which may depend on the run's release."""
+        return {name: values for name, values in self.system.options.items() if name in self.options}
 
     def watch(self, site: Site) -> Statuses:
         """Yield the server's current status repeatedly, over one connection. This must work on an isolated server."""

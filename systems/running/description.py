@@ -22,6 +22,7 @@ from urllib.parse import unquote
 
 import msgspec
 
+from splitbrain.compat.flags import CompatFlags
 from splitbrain.errors import UsageError
 from splitbrain.support.units import SECOND, nanoseconds
 
@@ -61,7 +62,7 @@ class _File(msgspec.Struct, kw_only=True):
     failover_time: str | float | None = None
 
 
-def system_of(name: str) -> System:
+def system_of(name: str, rules: CompatFlags | None = None) -> System:
     """Return the system under test for a cluster URL or file. Raises UsageError."""
     cluster = cluster_of(name)
     client = client_of(cluster)
@@ -69,7 +70,7 @@ def system_of(name: str) -> System:
     def deploy(servers: int, bug: str | None) -> Deployment:
         return Deployment(dict.fromkeys(cluster.nodes, Node), dict.fromkeys(cluster.nodes, "server"), ClientNode)
 
-    options = options_of(client)
+    options = client.option_values(rules or CompatFlags())
     for option, value in cluster.options.items():
         options[option] = tuple(dict.fromkeys((value, *options[option])))  # the first value is the default
     return replace(
@@ -114,11 +115,6 @@ def cluster_of(name: str) -> RunningCluster:
         raise UsageError(f"{file}: {error}") from None
 
 
-def options_of(client: ClusterClient) -> dict[str, tuple[str, ...]]:
-    """Return the options that are available for an existing cluster, with their values."""
-    return {name: values for name, values in client.system.options.items() if name in client.options}
-
-
 def known_keys() -> set[str]:
     """Return the cluster keys that a compose file may have, for all databases whose driver is installed."""
     settings = (name for client in CLIENTS if not missing_driver(client) for name in client_named(client).settings)
@@ -158,7 +154,7 @@ def _url(url: str) -> dict[str, Any]:
     settings = {name: unquote(value) for name, value in settings.items() if name not in OF_DRIVERS} | secrets_of(url)
     if settings.keys() & {"recipe", "target", "commands"}:
         raise UsageError("commands belong in a cluster file")
-    options = {name: settings.pop(name) for name in options_of(cluster_client) if name in settings}
+    options = {name: settings.pop(name) for name in cluster_client.options if name in settings}
     return {**settings, "client": client, "nodes": {address: address for address in addresses}, "options": options}
 
 
@@ -176,7 +172,7 @@ def _cluster(source: str, directory: Path, data: Mapping[str, Any], found: Found
         client=file.client,
         nodes=_nodes(file.nodes, client) or dict(found.nodes if found else {}),
         settings=settings_of(client, settings, directory, _File.__struct_fields__),
-        options=_options(file.options, options_of(client)),
+        options=_options(file.options, client.option_values(CompatFlags())),
         commands=commands_of(file.recipe or ("docker" if found else ""), file.target, file.commands),
         remarks=remarks_of(file.recipe, file.commands),
         kill_risk=Risk(UNSEEN),

@@ -15,11 +15,12 @@ from msgspec.structs import replace
 from traced import needs_namespaces, require
 
 from splitbrain import Event, Fault, NemesisEvent, Test, load
-from splitbrain.bench.runner.preparation import plan_of
+from splitbrain.bench.runner.preparation import plan_of, resolve
 from splitbrain.bench.runtimes.arch.host import architecture_mismatch
 from splitbrain.bench.runtimes.provenance import host_changes
 from splitbrain.bench.storage.run_directory import read_record, read_recorded
 from splitbrain.compat.flags import FLAGS_BY_PLANNER, CompatFlags
+from splitbrain.systems.system import default_options
 
 RECORDINGS = Path(__file__).parent / "0.10-flags"
 FLAGS = CompatFlags.__struct_fields__
@@ -93,6 +94,8 @@ SEARCHES = {
 """Flags that change the runs that a command plans, with a file in `0.10-flags/searches`. A replay plans nothing."""
 SCHEDULE_FLAG = "has_outages"
 """This flag changes the fault schedule of a running cluster."""
+DEFAULT_FLAG = "reads_zookeeper_with_write"
+"""This flag changes the default of an option, which a stored run does not record."""
 
 FLIPPING_CLI = """
 import sys
@@ -187,7 +190,7 @@ def project(tmp_path: Path) -> Path:
 
 
 def test_every_flag_has_a_recording() -> None:
-    assert sorted([*RUNS, *SEARCHES, SCHEDULE_FLAG]) == sorted(FLAGS), "see tests/released/README.md"
+    assert sorted([*RUNS, *SEARCHES, SCHEDULE_FLAG, DEFAULT_FLAG]) == sorted(FLAGS), "see tests/released/README.md"
 
 
 def test_each_run_has_the_former_value_of_its_flag() -> None:
@@ -242,3 +245,9 @@ def test_flipping_a_flag_changes_the_schedule_of_a_cluster(monkeypatch: pytest.M
 
     monkeypatch.setitem(FLAGS_BY_PLANNER, 1, replace(test.rules, **{SCHEDULE_FLAG: True}))
     assert plan_of(test).faults != stored
+
+
+@pytest.mark.parametrize(("planner", "reads"), [(9, "sync"), (10, "with-write")])
+def test_a_run_keeps_the_default_reads_of_its_zookeeper_client(planner: int, reads: str) -> None:
+    system, _ = resolve(Test("zookeeper://127.0.0.1", seed=1, planner=planner))
+    assert default_options(system)["reads"] == reads

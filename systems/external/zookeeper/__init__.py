@@ -9,8 +9,11 @@ system = external(
     "zookeeper",
     DATABASES["zookeeper"].summary,
     ZooKeeper(),
-    note="a majority of servers must be up and connected; plain reads may be stale, as ZooKeeper documents",
+    note=(
+        "a majority of servers must be up and connected; "
+        "only reads=with-write is linearizable: other reads may be stale even after sync, as ZooKeeper documents"
+    ),
     tolerance=MINORITY_WITHOUT_EXPIRY,
     workloads=("register", "readers", "set"),
-    options={"reads": ("plain", "sync"), **DRIVER_OPTION},
+    options={"reads": ("plain", "sync", "with-write"), **DRIVER_OPTION},
 )

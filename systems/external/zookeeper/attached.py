@@ -10,6 +10,8 @@ from dataclasses import replace
 
 from kazoo.exceptions import KazooException, NoNodeError
 
+from splitbrain.compat.flags import CompatFlags
+
 from ...database import Site
 from ..cluster_client import ClusterClient, Status, Statuses
 from ..drivers import DRIVER_OPTION, os_errors
@@ -20,14 +22,18 @@ from .session import Session
 
 
 class ZooKeeperClient(ClusterClient):
-    # Plain reads may be stale without any fault, so by default they would make a healthy ensemble invalid.
-    system = replace(system, options={"reads": ("sync", "plain"), **DRIVER_OPTION})
+    # The other reads may be stale, so by default they would make a correct ensemble invalid.
+    system = replace(system, options={"reads": ("with-write", "sync", "plain"), **DRIVER_OPTION})
     options = ("reads", "driver")
     port = PORT
     data = "node {prefix}"
     settings = {"database": "parent path of the znode that the run creates [default: /]"}
     images = "(cp-)?zookeeper"
     image_ports = "ZOOKEEPER_CLIENT_PORT ZOO_PORT_NUMBER"
+
+    def option_values(self, rules: CompatFlags) -> dict[str, tuple[str, ...]]:
+        former = {} if rules.reads_zookeeper_with_write else {"reads": ("sync", "with-write", "plain")}
+        return super().option_values(rules) | former
 
     def watch(self, site: Site) -> Statuses:
         while True:

@@ -29,8 +29,7 @@ class Client:
     """A session with one server, or with `driver=defaults` with the ensemble."""
 
     def __init__(self, site: Site) -> None:
-        # `sync` makes the server catch up with the leader before a read.
-        self._sync = site.options.get("reads") == "sync"
+        self._reads = site.options.get("reads")
         self._root = root_of(site)
         self._session = Session(site, strict=is_strict(site))
         self.reconnects = not is_strict(site)  # Tells the runner to keep this client after an error.
@@ -60,15 +59,24 @@ class Client:
                 return None
         raise Refused(f"ZooKeeper is not asked for {op.f}")
 
+    def _catch_up(self, path: str) -> None:
+        """Bring the server up to date before a read of `path`, unless reads are plain.
+
+        A deposed leader may answer a `sync` alone. A write needs a majority, even one that fails because the znode was
+        lost. Source: ZooKeeper Internals, "Consistency Guarantees".
+        """
+        if self._reads == "sync":
+            self._session.ask("sync", path)
+        elif self._reads == "with-write":
+            self._succeeds(NoNodeError, "set", self._root + REGISTERS, b"")
+
     def _elements(self) -> Value:
-        if self._sync:
-            self._session.ask("sync", self._root + ELEMENTS)
+        self._catch_up(self._root + ELEMENTS)
         return tuple(sorted(map(int, self._session.ask("get_children", self._root + ELEMENTS))))
 
     def _value(self, path: str) -> tuple[Value, int]:
         """Return a znode's value and version, or (None, -1) if it does not exist."""
-        if self._sync:
-            self._session.ask("sync", path)
+        self._catch_up(path)
         try:
             data, stat = self._session.ask("get", path)
         except NoNodeError:

@@ -75,7 +75,7 @@ class ZooKeeper(Adapter):
                     session.ask("create", path)
 
     def reads_by_quorum(self, site: Site) -> bool:
-        return site.options.get("reads") == "sync"
+        return site.options.get("reads") == "with-write"
 
     def connect(self, site: Site) -> Connection:
         return Client(site)

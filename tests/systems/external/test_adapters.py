@@ -10,7 +10,7 @@ from splitbrain.support.units import SECOND
 from splitbrain.systems.external.catalogue import DATABASES
 
 pytestmark = pytest.mark.servers
-STRONGEST = {"zookeeper": {"reads": "sync"}}
+STRONGEST = {"zookeeper": {"reads": "with-write"}}
 """Options of databases whose defaults allow stale reads without any fault."""
 
 

@@ -79,10 +79,23 @@ def test_a_concurrently_created_node_is_set(client: Make) -> None:
     assert session.asked == ["set", "create", "set"]
 
 
-def test_a_read_is_preceded_by_sync_if_that_was_chosen(client: Make) -> None:
-    asked, session = client("", node(b"7", 4), reads="sync")
+@pytest.mark.parametrize(("reads", "first"), [("sync", "sync"), ("with-write", "set")])
+def test_each_read_is_preceded_by_the_chosen_request(client: Make, reads: str, first: str) -> None:
+    asked, session = client("", node(b"7", 4), "", node(b"7", 4), "", ["3"], reads=reads)
     assert asked.invoke(op("read")) == 7
-    assert session.asked == ["sync", "get"]
+    assert asked.invoke(op("cas", (8, 9))) is False
+    assert asked.invoke(op("read", key=None)) == (3,)
+    assert session.asked == [first, "get", first, "get", first, "get_children"]
+
+
+def test_a_read_with_a_write_shows_the_loss_of_all_znodes(client: Make) -> None:
+    asked, _ = client(NoNodeError, NoNodeError, reads="with-write")
+    assert asked.invoke(op("read")) is None
+
+
+def test_only_a_read_with_a_write_needs_a_quorum() -> None:
+    choices = ("plain", "sync", "with-write")
+    assert [ZooKeeper().reads_by_quorum(Canned().site({"reads": reads})) for reads in choices] == [False, False, True]
 
 
 def test_other_write_errors_are_indeterminate(client: Make) -> None:

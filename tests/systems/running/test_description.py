@@ -183,8 +183,8 @@ def test_parameters_of_drivers_are_ignored() -> None:
     assert cluster.settings == {"user": "app", "database": "shop", "tls": "off"}
 
 
-def test_zookeeper_syncs_before_reads_unless_plain_ones_are_chosen() -> None:
-    assert system_of("zookeeper://a").options["reads"][0] == "sync"
+def test_zookeeper_writes_before_reads_unless_others_are_chosen() -> None:
+    assert system_of("zookeeper://a").options["reads"][0] == "with-write"
     assert system_of("zookeeper://a?reads=plain").options["reads"][0] == "plain"
 
 
