@@ -16,6 +16,8 @@ from msgspec import Struct
 
 from splitbrain.errors import UsageError
 from splitbrain.support.advice import Advice, advice_with
+from splitbrain.support.option_lists import assignments, quoted, split, unquoted
+from splitbrain.support.shell import quote
 
 Options: TypeAlias = Mapping[tuple[str, str], str]
 """Entries of `--fields`, `--answers` and `--f`: `--fields key=term` is `{("fields", "key"): "term"}`.
@@ -205,6 +207,11 @@ def field_option(meaning: str, *names: str, unit: str = "") -> Options:
     return {("fields", meaning): "+".join(names) + (f":{unit}" if unit and names else "")}
 
 
+def spelled_fields(meaning: str, *names: str, unit: str = "") -> str:
+    """Spell `field_option` for advice."""
+    return command_line(field_option(meaning, *names, unit=unit))
+
+
 def option_token(value: object) -> str:
     """Spell a value for `--answers`: an unambiguous string as it is, and anything else as JSON."""
     if type(value) is str and value.isalpha() and value not in ("null", "true", "false"):
@@ -218,13 +225,13 @@ def option_token(value: object) -> str:
 
 def command_line(options: Options) -> str:
     """Format the options as shell arguments, or as keyword arguments during `splitbrain.check`."""
-    from shlex import quote
-
     flags: dict[str, list[str]] = {"format": [], "fields": [], "answers": [], "f": []}
     for (flag, name), meaning in options.items():
-        if flag != "none":
-            flags[flag].append(f"{name}={meaning}" if name else meaning)
-    if unused := [name for flag, name in options if flag == "none"]:
+        if flag == "f":
+            flags[flag].append(assignments({name: meaning}))
+        elif flag != "none":
+            flags[flag].append(f"{name}={quoted(meaning, ',')}" if name else meaning)
+    if unused := [quoted(name, ",+") for flag, name in options if flag == "none"]:
         flags["fields"].append(f"none={'+'.join(unused)}")
     texts = {flag: ",".join(entries) for flag, entries in flags.items() if entries}
     shell = " ".join(f"--{flag} {quote(text)}" for flag, text in texts.items())
@@ -251,7 +258,7 @@ def parse(fields: RawOption = "", answers: RawOption = "") -> Options:
         if not equals or meaning is None:
             known = ", ".join((*RANKS, *_EXTRA_FIELD_MEANINGS))
             raise UsageError(f"invalid field mapping {entry!r}: use MEANING=NAME, where MEANING is one of {known}")
-        options |= field_option(meaning, *names.split("+"))
+        options |= field_option(meaning, *map(unquoted, split(names, "+")))
     for entry in _entries(answers):
         name, equals, meaning = map(str.strip, entry.rpartition("="))
         meaning = "info" if meaning == "unknown" else meaning
@@ -284,8 +291,6 @@ _LITERAL: Final = r"null|true|false|\[\]|-?(?:0|[1-9][0-9]*)"
 
 def _entries(raw_option: RawOption) -> list[str]:
     if isinstance(raw_option, Mapping):
-        return [f"{name}={'null' if meaning is None else meaning}" for name, meaning in raw_option.items()]
-    text = raw_option if isinstance(raw_option, str) else ",".join(map(str, raw_option or ()))
-    return (
-        [entry.strip() for entry in re.findall(r'(?:"(?:[^"\\]|\\.)*"|[^,])+', text) if entry.strip()] if text else []
-    )
+        texts = {name: "null" if meaning is None else str(meaning) for name, meaning in raw_option.items()}
+        return [f"{name}={quoted(text, ',')}" for name, text in texts.items()]
+    return split(raw_option if isinstance(raw_option, str) else ",".join(map(str, raw_option or ())), ",")

@@ -7,7 +7,6 @@ A `Store` is the metadata that Jepsen or Maelstrom saved beside a history, such 
 """
 
 from collections.abc import Iterator
-from shlex import quote
 from typing import Any, Final
 
 from msgspec import Struct
@@ -29,6 +28,7 @@ from splitbrain.histories.transactions.columns import READS
 from splitbrain.histories.transactions.open_reads import recorded
 from splitbrain.reports.formatting.labels import verdict_name
 from splitbrain.support.advice import Advice, spelled
+from splitbrain.support.shell import quote
 
 from .ambiguous_input import Alternative
 from .checker_choice import CheckerChoice

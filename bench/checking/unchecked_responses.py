@@ -17,7 +17,7 @@ from msgspec.structs import replace
 
 from splitbrain.checkers.checker import model_in
 from splitbrain.checkers.models.operation_names import listed_inputs, listed_outputs
-from splitbrain.histories.field_mapping import ALL, COUNT, ECHO, FieldMapping, option_token
+from splitbrain.histories.field_mapping import ALL, COUNT, ECHO, FieldMapping
 from splitbrain.histories.history import History
 from splitbrain.support.advice import spelled
 
@@ -58,7 +58,7 @@ def caveats_of(history: History, choice: CheckerChoice, mapping: FieldMapping | 
     if refusals := sorted({*_refusals(mapping)}):
         caveats.append(f"these rejections were not checked: {', '.join(refusals)}")
     if writes := [f for f in mapping.names if _may_return_old_values(f, history, choice, mapping)]:
-        option = spelled("f", {option_token(f): "exchange" for f in writes})
+        option = spelled("f", dict.fromkeys(writes, "exchange"))
         caveats.append(
             f"the results of {' and '.join(writes)} were not checked: if they are previous values, pass {option}"
         )

@@ -21,6 +21,7 @@ from splitbrain.reports.formatting.text import pluralize, printable
 from splitbrain.reports.terminal.line import TONES, Line
 from splitbrain.support import output_file
 from splitbrain.support.garbage_collection import without_collector
+from splitbrain.support.shell import join, quote
 
 from ..checking.check_history import CheckResult
 from ..checking.checker_choice import assumptions_of
@@ -101,8 +102,6 @@ def choices(checked: CheckResult, command: Sequence[str]) -> Sequence[Line]:
     """List each interpretation of an ambiguous input, with its verdict and the command that selects it."""
     if not checked.alternatives:
         return []
-    from shlex import join
-
     # An alternative has a `next_question` if another ambiguity remains, and `advice` if no option selects it.
     width = max(len(each.label) for each in checked.alternatives)
     return [
@@ -173,7 +172,7 @@ def _with_client_names(checked: CheckResult, content: _Content) -> _Content:
 
 def hint(model: str) -> str:
     """Tell the user that the history would be valid by this other model."""
-    return f"it is valid with --model {model}; the history does not show which model applies"
+    return f"it is valid with --model {quote(model)}; the history does not show which model applies"
 
 
 def _linearization(verdict: Verdict) -> list[dict[str, object]] | None:

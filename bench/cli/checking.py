@@ -25,6 +25,7 @@ from splitbrain.reports.formatting.text import printable, printable_json
 from splitbrain.support.garbage_collection import rare_collections
 from splitbrain.support.interrupts import INTERRUPTS
 from splitbrain.support.memory_limit import OUT_OF_MEMORY, memory_reserve
+from splitbrain.support.option_lists import assignments
 from splitbrain.support.threads import native_threads
 
 from ..checking.check_history import CheckOptions, CheckResult, check_history
@@ -223,7 +224,7 @@ def _rerun_command(
     arguments: Sequence[str], options: CheckOptions, models: Sequence[str], level: str | None, workload: str | None
 ) -> list[str]:
     """Return the command line that repeats this check. Options that resolve an ambiguity are appended later."""
-    repeatable = [("model", each) for each in models] + [("f", "=".join(each)) for each in options.names.items()]
+    repeatable = [("model", each) for each in models] + [("f", assignments(options.names))]
     others = {
         "level": level,
         "workload": workload,

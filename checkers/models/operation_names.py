@@ -18,6 +18,7 @@ from splitbrain.histories.columns import OUTCOMES, Columns
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 from splitbrain.support.garbage_collection import without_collector
+from splitbrain.support.option_lists import split, unquoted
 
 OK: Final = OUTCOMES.index("ok")
 
@@ -140,9 +141,10 @@ def parse_names(texts: Iterable[str]) -> Mapping[str, str]:
     """Parse options such as `--f put=write` into a mapping. Raise UsageError for a malformed pair."""
     names: dict[str, str] = {}
     for text in texts:
-        for pair in text.split(","):
-            recorded, equals, standard = (part.strip() for part in pair.partition("="))
-            if not (recorded and equals and standard):
+        for pair in split(text, ",") or [text]:
+            parts = split(pair, "=")
+            if len(parts) != 2:
                 raise UsageError(f"{pair!r}: expected NAME=OPERATION, as in put=write")
+            recorded, standard = map(unquoted, parts)
             names[recorded] = standard
     return names

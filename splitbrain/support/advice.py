@@ -7,6 +7,9 @@ from typing import Final
 
 from msgspec import Struct
 
+from .option_lists import assignments
+from .shell import quote
+
 _IS_FOR_PYTHON: Final = ContextVar("is_for_python", default=False)
 
 
@@ -40,6 +43,6 @@ def spelled(option: str, value: str | Mapping[str, str] = "") -> str:
 
 def advice_with(template: str, option: str, value: str | Mapping[str, str] = "") -> Advice:
     """Insert an option at `{}`. Unlike `spelled`, this works in a constant, whose reader is not yet known."""
-    text = value if isinstance(value, str) else ",".join(map("=".join, value.items()))
-    shell, python = (f"--{option} {text}", f"{option}={value!r}") if value else (f"--{option}", f"{option}=")
+    text = value if isinstance(value, str) else assignments(value)
+    shell, python = (f"--{option} {quote(text)}", f"{option}={value!r}") if value else (f"--{option}", f"{option}=")
     return Advice(template.format(shell), template.format(python))

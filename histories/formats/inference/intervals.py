@@ -51,12 +51,12 @@ class IntervalSearch:
         self.table = table
         self.columns = {field: table.column(field, table.raw) for field in table.raw if table.types[field] != {dict}}
 
-    def missing_field_error(self, what: str, option: str) -> HistoryError:
+    def missing_field_error(self, what: str, option: str, for_events: str = "") -> HistoryError:
         """Build the error for a required field that was not found."""
         # A transaction's steps were rewritten to `f`, `input` and `output`, which the user's file may not have.
         rewritten = ("f", "input", "output") if "txn" in self.columns.get("f", ()) else ()
         available = ", ".join(field for field in self.columns if field not in rewritten)
-        advice = f"pass {spelled('fields', option)}"
+        advice = f"pass {spelled('fields', option)}" + (for_events and f", or for events {for_events}")
         why = f"cannot find a field for {what}: {advice} (available fields: {available or 'none'})"
         return HistoryError(why, self.table.source.path)
 

@@ -9,8 +9,8 @@ from collections.abc import Sequence
 from typing import Final
 
 from splitbrain.errors import HistoryError, NoTimesError
-from splitbrain.support.advice import spelled
 
+from ...field_mapping import spelled_fields
 from ..field_names import EXPORTED_COLUMNS, candidate_meanings, fields_suggesting
 from ..mapping.fault_records import fault_rows
 from ..mapping.layout import functions_of
@@ -56,7 +56,7 @@ def infer_layout(builder: MappingBuilder, table: Table) -> None:
         return  # `--fields call=` selects line order.
     for field in fields_suggesting("call", search.columns)[:1]:
         _require_valid_times(table, field, rows)
-    error = search.missing_field_error("the start and end times", "call=NAME,return=NAME, or for events type=NAME")
+    error = search.missing_field_error("the start and end times", "call=NAME,return=NAME", for_events="type=NAME")
     raise NoTimesError(error.reason, error.path)
 
 
@@ -81,7 +81,7 @@ def require_readable_times(builder: MappingBuilder, table: Table) -> None:
                 continue
             why = f"`{field}` is {cell!r}, which is not a recognized timestamp"
             if may_be_interval:
-                option = spelled("fields", f"none={field}")
+                option = spelled_fields("none", field)
                 raise table.error_at(row, f"{why}: {_TIME_FORMAT_ADVICE}, or pass {option}")
             table.source.warnings.append(f"{why}, so line order is used")
             break
@@ -104,7 +104,7 @@ def _reject_spreadsheet_days(builder: MappingBuilder, table: Table) -> None:
         longest = max((duration for duration in durations if type(duration) in (int, float)), default=0)
         if max(days) - min(days) < unit * longest:  # As seconds, all times would fit within one operation.
             meaning = "call" if builder.fields_for("call") else "return"
-            option = spelled("fields", f"{meaning}={clocks[0]}:s")
+            option = spelled_fields(meaning, clocks[0], unit="s")
             advice = f"write dates as in 2024-05-31T12:00:00.5Z, or pass {option} if these are seconds"
             raise table.error_at(0, f"`{clocks[0]}` may count days, as in a spreadsheet: {advice}")
 
@@ -146,7 +146,7 @@ def _apply_field_option(builder: MappingBuilder, table: Table, meaning: str, tex
         normalized, unit = normalize_name(field)
         matches = [name for name in table.raw if normalize_name(name) == (normalized, "")]
         if not matches:
-            option = spelled("fields", f"{meaning}={field}")
+            option = spelled_fields(meaning, field)
             why = f"{option}: no record has that field; available fields: {', '.join(table.raw)}"
             raise HistoryError(why, table.source.path)
         if unit:  # `duration=latency_ms` adds a unit to `latency`.

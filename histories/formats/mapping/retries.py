@@ -11,9 +11,7 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from splitbrain.support.advice import spelled
-
-from ...field_mapping import FieldMapping
+from ...field_mapping import FieldMapping, spelled_fields
 from ...history import History
 from ...operation import Operation
 from ..rows.numbering import build_columns
@@ -47,8 +45,8 @@ def with_merged_retries(mapping: FieldMapping, table: Table, history: History, r
             requests.append(attempts)
         elif _request(attempts[0]) != _request(operation):
             why = f"another request, on line {table.lines[rows[attempts[0].index]]}, has the same id"
-            fields = "+".join(dict.fromkeys((*mapping.fields.get("client", ()), *mapping.fields["retry"])))
-            option = spelled("fields", f"retry={fields}")
+            fields = dict.fromkeys((*mapping.fields.get("client", ()), *mapping.fields["retry"]))
+            option = spelled_fields("retry", *fields)
             raise table.error_at(row, f"{why}: name all fields that identify a request, as in {option}")
         attempts.append(operation)
 
