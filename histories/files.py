@@ -27,17 +27,17 @@ _CHUNK_BYTES: Final = 1 << 22
 def read(path: str | os.PathLike[str], size: int = -1) -> bytes:
     """Return the file's text as UTF-8 without a byte-order mark. With `size`, read only about that many bytes.
 
-    Decompresses gzip, bz2, xz and zstd, and reads an etcd report folder as one file. Raises `HistoryError`, with the
-    path, if the file cannot be read.
+    Decompresses gzip, bz2, xz and zstd, and reads an etcd report folder as one file. A binary file is not decoded.
+    Raises `HistoryError`, with the path, if the file cannot be read.
     """
     try:
         if os.fspath(path) == STDIN:
-            return _text(_read_decompressed(sys.stdin.buffer, size))
+            return _content(path, _read_decompressed(sys.stdin.buffer, size))
         with open(path, "rb") as file:
             # A device such as /dev/zero may never end.
             if stat.S_ISCHR(os.fstat(file.fileno()).st_mode) and not _is_standard_input(file):
                 raise HistoryError("a device, not a file")
-            return _text(_read_decompressed(file, size))
+            return _content(path, _read_decompressed(file, size))
     except HistoryError as error:
         raise HistoryError(error.reason, str(path)) from None
     except NotADirectoryError:  # The path leads through a file, as in `store.zip/history.edn`.
@@ -60,10 +60,18 @@ def read(path: str | os.PathLike[str], size: int = -1) -> bytes:
         raise HistoryError("too large to fit in memory", str(path)) from None
 
 
+def is_bincode(path: str | os.PathLike[str], data: bytes) -> bool:
+    """Return whether the name or the first bytes show a binary file of dbcop, the only format that is not text."""
+    if ".bincode" in os.path.basename(os.fsdecode(path)).lower() and b"\0" in data[:8]:
+        return True
+    # Five small 64-bit numbers, and the length and first letter of a name.
+    return data[4:8] == bytes(4) and re.match(rb"(?s)(?:.{4}\0{4}){5}[^\0]\0{7}[ -~]", data) is not None
+
+
 def _read_member(file: IO[bytes], path: str, size: int) -> bytes:
     """The text of a file in an archive."""
     try:
-        return _text(_read_decompressed(file, size, os.path.getsize(archives.existing_prefix(path))))
+        return _content(path, _read_decompressed(file, size, os.path.getsize(archives.existing_prefix(path))))
     except HistoryError as error:
         raise HistoryError(error.reason, path) from None
 
@@ -206,8 +214,10 @@ _COMMENTS: Final = re.compile(rb"(?:[ \t]*(?:#(?![\w.:/]*\s*\{)|//)[^\n]*\n)+(?=
 """Matches comments before a JSON document, but not EDN tags, which also start with `#`."""
 
 
-def _text(data: bytes) -> bytes:
-    """Convert to UTF-8, and replace any comments before a JSON document with empty lines."""
+def _content(path: str | os.PathLike[str], data: bytes) -> bytes:
+    """Convert a text to UTF-8, and replace any comments before a JSON document with empty lines."""
+    if is_bincode(path, data):
+        return data
     text = _decoded(data)
     comments = _COMMENTS.match(text) if text[:1] in (b"#", b"/") else None
     return b"\n" * comments[0].count(b"\n") + text[comments.end() :] if comments else text
@@ -216,13 +226,17 @@ def _text(data: bytes) -> bytes:
 def _decoded(data: bytes) -> bytes:
     """Convert to UTF-8.
 
-    Without a byte-order mark, UTF-16 is detected by the zero byte of its first, ASCII character.
+    Without a byte-order mark, UTF-16 is detected by the zero byte of its first, ASCII character. If that guess
+    gives invalid or NUL characters, the file is binary, and is returned unchanged.
     """
     if data.startswith(BOM_UTF8):
         return data[len(BOM_UTF8) :]
     encoding = next((name for mark, name in _ENCODINGS if data.startswith(mark)), None)
-    if encoding is None and len(data) > 1 and b"\0" in data[:2]:
-        encoding = "utf-16-be" if data[0] == 0 else "utf-16-le"
-    if encoding is None:
-        return data
-    return getincrementaldecoder(encoding)().decode(data).encode()  # The last character may be truncated.
+    if encoding is not None:
+        return getincrementaldecoder(encoding)().decode(data).encode()  # The last character may be truncated.
+    if len(data) > 1 and b"\0" in data[:2]:
+        with suppress(UnicodeDecodeError):
+            text = getincrementaldecoder("utf-16-be" if data[0] == 0 else "utf-16-le")().decode(data)
+            if "\0" not in text[:100].rstrip("\0"):
+                return text.encode()
+    return data

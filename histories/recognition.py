@@ -23,7 +23,7 @@ def may_be_history(path: str) -> bool:
     Raises `HistoryError` if it cannot be read.
     """
     head = files.read(path, HEAD_BYTES)
-    if head.strip() and has_operations(path, head):
+    if files.is_bincode(path, head) or (head.strip() and has_operations(path, head)):
         return True
     return _resembles_history(path, head) or _has_operations_when_loaded(path)
 

@@ -59,11 +59,15 @@ def load_with(path: str | os.PathLike[str], format: str | None, options: Options
     if format is not None:
         require_format(format)
     path = _file_of(path)
-    data = files.read(path)
+    return load_content(os.fsdecode(path), files.read(path), format, options)
+
+
+def load_content(name: str, data: bytes, format: str | None, options: Options) -> History:
+    """The same as `load_with`, for the result of `files.read`."""
     if not data or data.isspace():
-        raise HistoryError("the file is empty", str(path))
-    name = os.fsdecode(path)
-    if data[:100].lstrip(b"[ \t\r\n").startswith(b"{"):  # Plain records need no conversion.
+        raise HistoryError("the file is empty", name)
+    # Plain records and binary files are not excerpts.
+    if data[:100].lstrip(b"[ \t\r\n").startswith(b"{") or files.is_bincode(name, data):
         history = load_bytes(name, data, format, options)
     else:
         history = _load_excerpt(name, data, format, options)

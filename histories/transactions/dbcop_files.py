@@ -77,13 +77,10 @@ def read_text(path: str, data: bytes) -> History:
     return history_of(listed)
 
 
-def read_binary(path: str) -> History:
-    """Read a `.bincode` file. Raises HistoryError if it is unreadable or truncated."""
+def read_binary(path: str, data: bytes) -> History:
+    """Parse a `.bincode` file. Raises HistoryError if it is truncated."""
     try:
-        with open(path, "rb") as file:
-            return without_zeros(list(_binary(file.read())))  # A read of 0 is a read of the initial value.
-    except OSError as error:
-        raise HistoryError(f"cannot be read: {error.strerror}", path) from None
+        return without_zeros(list(_binary(data)))  # A read of 0 is a read of the initial value.
     except (struct.error, OverflowError):
         raise HistoryError("the file is truncated or is not a dbcop history: copy it again", path) from None
 

@@ -9,7 +9,7 @@ from typing import Any
 
 from splitbrain.errors import HistoryError
 
-from .. import general_reader
+from .. import files, general_reader
 from ..columns import OUTCOMES, Columns
 from ..event import NemesisEvent
 from ..field_mapping import FieldMapping, Options
@@ -53,10 +53,10 @@ def refuse_log_without_results(name: str, data: bytes) -> None:
 
 def reader_of_sessions(name: str, begin: bytes) -> Callable[[str, bytes], History] | None:
     """Return the reader for a file that lists transactions by session, or None for any other file."""
-    if name.lower().endswith(".bincode"):
+    if files.is_bincode(name, begin):
         from .dbcop_files import read_binary
 
-        return lambda path, _: read_binary(path)  # Reread the file, because the loader has decoded the bytes as text.
+        return read_binary
     # The patterns below take a millisecond to compile.
     if begin.startswith(b"{") and not contains_any(begin, b'"committed"'):
         return None
