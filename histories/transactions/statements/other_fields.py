@@ -17,7 +17,7 @@ from typing import Any, Final
 from splitbrain.errors import HistoryError
 from splitbrain.support.advice import advice_with, spelled
 
-from ...field_mapping import UnsupportedChoice, field_option, option_token
+from ...field_mapping import UnsupportedChoice, field_option, option_token, spelled_fields
 from ...formats.field_names import CONTEXT_FIELDS, IGNORABLE_FIELDS, MACHINES, QUALIFIERS, candidate_meanings, stem
 from ...formats.inference.builder import MappingBuilder
 from ...formats.parsers.times import is_recent, is_time, zone_of
@@ -47,7 +47,7 @@ def account_for_others(log: Log, builder: MappingBuilder, statements: Sequence[S
     unmapped = builder.free(log.names)
     if unmapped and not builder.fields_for("client", "txn"):
         by_client, by_transaction = spelled("fields", "client=FIELD"), spelled("fields", "txn=FIELD")
-        ignore_all = spelled("fields", f"none={'+'.join(unmapped)}")
+        ignore_all = spelled_fields("none", *unmapped)
         advice = f"pass {by_client} or {by_transaction}, or {ignore_all} if there is one session"
         raise HistoryError(f"no field identifies the session of a statement: {advice}", log.path)
     if statements[0].call is None:  # No time fields were recognized.
@@ -58,7 +58,7 @@ def account_for_others(log: Log, builder: MappingBuilder, statements: Sequence[S
         values = log.values(field)
         # A field such as `limit`, `condition` or `expected`.
         if (stem(field) in QUALIFIERS or "expected" in candidate_meanings(field)) and values:
-            option = spelled("fields", f"none={field}")
+            option = spelled_fields("none", field)
             advice = f"if it changes no result, pass {option}"
             raise HistoryError(f"statements with the field {field} cannot be checked: {advice}", log.path)
         are_texts = str in map(type, values) and not is_time(values[0])
