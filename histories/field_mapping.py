@@ -134,6 +134,8 @@ class FieldMapping(Struct, frozen=True):
     """Ambiguous tokens that were taken literally, such as `release:fail`. Their options are shown."""
     needs_operation: Mapping[str, str] = {}
     """Tokens in `--answers` that were not applied to a response that may be data, each with its operation."""
+    possible_clients: tuple[str, ...] = ()
+    """The guessed client field and the ignored fields that could replace it, if the guess is in doubt."""
 
     def with_meaning(self, meaning: str) -> set[str]:
         """Return the operation kinds for which `<all>` has this meaning."""

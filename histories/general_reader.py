@@ -119,7 +119,8 @@ def _read_fast(name: str, data: bytes, format: str, options: Options) -> tuple[H
     frame = frame_of(name, data)
     plain = plain_history(frame.records, format, options)
     history = plain or read_by_sample(name, frame.records, format, options)
-    return (frame.applied_to(history), not plain) if history else (None, False)
+    history = frame.applied_to(history) if history else None
+    return history, history is not None and not plain
 
 
 def read_by_sample(name: str, data: bytes, format: str, options: Options) -> History | None:

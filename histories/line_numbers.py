@@ -19,10 +19,16 @@ _NO_LINES: Final = (), ()
 
 
 class LineNumbers:
-    """The lines of a `history` that was loaded from `path` with this format and these options."""
+    """The lines of a `history` that was loaded from `path` with this format and these options.
 
-    def __init__(self, history: History, path: str, format: str | None, options: Options) -> None:
+    `content` is that of a pipe or an archive member. An ordinary file is read again.
+    """
+
+    def __init__(
+        self, history: History, path: str, format: str | None, options: Options, content: bytes | None
+    ) -> None:
         self.history = history
+        self._content = content
         self._path = path
         self._format = format
         self._options = options
@@ -52,10 +58,10 @@ class LineNumbers:
         from .formats.inference.infer import infer
         from .formats.mapping.apply import apply
 
-        if not os.path.isfile(self._path):
+        if self._content is None and not os.path.isfile(self._path):
             return _NO_LINES
         try:
-            data = files.read(self._path, MAX_REREAD_BYTES)
+            data = self._content or files.read(self._path, MAX_REREAD_BYTES)
             if len(data) >= MAX_REREAD_BYTES:
                 return _NO_LINES
             format = self._format or detect(self._path, data)

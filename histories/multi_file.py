@@ -17,6 +17,7 @@ from .formats.parsers.lines import Record
 from .formats.parsers.records import Records
 from .history import History
 from .operation import Value
+from .source import Truncation
 from .store import load_bytes, load_with
 
 
@@ -71,6 +72,7 @@ def joined(name: str, paths: Sequence[str], format: str | None, options: Options
 
     warnings: list[str] = []
     spellings: Spellings = {}
+    truncation = None
     if formats == {"jepsen"} and not share_clients:
         lines = [*contents.values()]
     elif formats and formats <= {"records", "paired", "events", "elle"}:  # The formats that `Records` parses.
@@ -84,7 +86,7 @@ def joined(name: str, paths: Sequence[str], format: str | None, options: Options
                     unchanged = (field for field in texts if renamed.get(field) is record.get(field))
                     spellings[len(lines)] = {field: texts[field] for field in unchanged}
             if source.truncation_error:  # Another client may have seen the effect of the lost record.
-                raise source.truncation_error
+                truncation = Truncation(f"line {source.truncation_error.line} of {path}")
             warnings += [f"{path}: {warning}" for warning in source.warnings]
     else:
         raise HistoryError("--join takes records (JSON, CSV, logs), or EDN files with different processes", name)
@@ -92,6 +94,8 @@ def joined(name: str, paths: Sequence[str], format: str | None, options: Options
     history = load_bytes(name, b"\n".join(lines), format, options, spellings)
     if history.labels.times in ("positions", "none"):
         raise HistoryError("files without times cannot be joined: record a time for each event", name)
+    if truncation is not None:
+        history = history.with_source(truncation=truncation)
     return history.with_warnings((*warnings, *history.warnings))
 
 

@@ -20,6 +20,15 @@ class File(Struct, Generic[H], frozen=True):
     loaded: H
 
 
+class Truncation(Struct, frozen=True):
+    """The truncated end of a file with one record per operation. Other operations may have observed the lost ones."""
+
+    location: str
+    """The truncated line, for messages."""
+    complete_before: int | None = None
+    """A time before which no lost operation began, if one is known."""
+
+
 class Source(Struct, Generic[H], frozen=True):
     """The facts about the origin of a history."""
 
@@ -39,6 +48,8 @@ class Source(Struct, Generic[H], frozen=True):
     """False if the records were generated from another text, so that their line numbers are not those of the file."""
     is_literal: bool = False
     """Whether the recorder states that each output is a result, and never a status code or an echoed input."""
+    truncation: Truncation | None = None
+    """If it is set, a violation may be due to lost operations."""
 
 
 def is_part(part: Sequence[Operation], whole: Sequence[Operation]) -> bool:

@@ -71,8 +71,18 @@ def load_content(name: str, data: bytes, format: str | None, options: Options) -
         history = load_bytes(name, data, format, options)
     else:
         history = _load_excerpt(name, data, format, options)
-    warning = missing_events_warning(data)
-    return history.with_warnings((warning, *history.warnings)) if warning else history
+    warnings = [*filter(None, (missing_events_warning(data), _single_time_warning(history)))]
+    return history.with_warnings((*warnings, *history.warnings)) if warnings else history
+
+
+def _single_time_warning(history: History) -> str:
+    fields = history.reading.fields if history.reading else {}
+    if not fields.get("call") or fields["call"] != fields.get("return"):
+        return ""
+    return (
+        f"`{'+'.join(fields['call'])}` is both the start and the end of each operation: if operations can overlap, "
+        "a violation may be false, so record both times or check a level that needs none"
+    )
 
 
 def _load_excerpt(name: str, data: bytes, format: str | None, options: Options) -> History:

@@ -4,6 +4,7 @@ import os
 from collections import deque
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Any
 
 import msgspec
@@ -27,6 +28,7 @@ from splitbrain.support.units import Duration
 
 from .check_history import CheckOptions, CheckResult, check_history
 from .checker_choice import level_named, model_named
+from .missing_times import load_for_level
 from .stages import COUNTEREXAMPLE_STAGE
 
 
@@ -120,12 +122,12 @@ def _history_or_path(history: Any, check_options: CheckOptions) -> str | History
     if isinstance(history, History):
         return _with_options(history, check_options)
     if hasattr(history, "itertuples"):
-        return from_pandas_with(history, check_options.read_options)
+        return load_for_level(partial(from_pandas_with, history), check_options)
     if isinstance(history, list | tuple | deque | Iterator):
         from splitbrain.histories.dictionaries import are_records, from_records_with  # Rarely needed.
 
         if are_records(records := list(history)):
-            return from_records_with(records, check_options.read_options)
+            return load_for_level(partial(from_records_with, records), check_options)
     raise argument_error(
         "check() takes a splitbrain.History or the path of a file", history, conversion_advice(history)
     )

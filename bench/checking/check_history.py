@@ -11,9 +11,9 @@ ambiguities, and its `answers` the meanings of responses. `history.reread` reads
 """
 
 import os
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
-from functools import cache
+from functools import cache, partial
 from itertools import chain
 from typing import TYPE_CHECKING, Any
 
@@ -21,14 +21,13 @@ from msgspec import Struct
 from msgspec.structs import astuple, replace
 
 from splitbrain.checkers.checker import Budget, model_in
-from splitbrain.checkers.consistency.levels import LINEARIZABLE, WITHOUT_TIMES
+from splitbrain.checkers.consistency.clients import doubtful_client_fields
 from splitbrain.checkers.input_validation import IGNORED_OPERATION
 from splitbrain.checkers.linearizability.remaining_budget import Deadline
 from splitbrain.checkers.models import Model, NoModelError
 from splitbrain.checkers.models.catalogue import ADVICE
 from splitbrain.checkers.models.operation_names import renamed, with_standard_names
 from splitbrain.checkers.responses import COUNTER_UPDATES, STATUS_CODES
-from splitbrain.checkers.transactions.levels import respects_time
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.errors import (
     ContractError,
@@ -39,7 +38,7 @@ from splitbrain.errors import (
     UnsupportedOperationError,
     UsageError,
 )
-from splitbrain.histories import initial
+from splitbrain.histories import files, initial
 from splitbrain.histories.field_mapping import (
     COUNT,
     FieldMapping,
@@ -50,8 +49,9 @@ from splitbrain.histories.field_mapping import (
 )
 from splitbrain.histories.history import History
 from splitbrain.histories.jepsen_store import file_of, store_of
-from splitbrain.histories.line_numbers import LineNumbers
-from splitbrain.histories.store import load_with
+from splitbrain.histories.line_numbers import MAX_REREAD_BYTES, LineNumbers
+from splitbrain.histories.source import Truncation
+from splitbrain.histories.store import load_content
 from splitbrain.histories.time_limit import RECORDS_PER_CHECK, OutOfTimeError, time_limit
 from splitbrain.support.advice import TIME_OPTION, Advice, spelled
 
@@ -71,6 +71,7 @@ from .checker_choice import (
     with_recorded_initial_values,
 )
 from .culprit_lines import with_culprit_lines
+from .missing_times import load_for_level
 from .options import CheckOptions as CheckOptions
 from .rereading import queue_names, reread_for, with_queue_names
 from .stages import Verdicts, check_in_stages
@@ -100,7 +101,7 @@ def check_history(
     clock = Deadline(budget)
     try:
         with time_limit(budget.seconds):
-            history = _load(file, options)
+            history, content = _load(file, options)
     except OutOfTimeError:
         reason = f"timed out while reading the file: increase {TIME_OPTION}"
         yield unknown_result(History(), options, budget, name or source, reason)
@@ -116,11 +117,14 @@ def check_history(
     if history.reading is not None and not options.is_shared:  # Shared options may be meant for another file.
         require_effect(history.reading.unused, options.read_options, history.reading)
     if history.reading and not (
-        _may_be_ambiguous(history.reading) or options.own_model or queue_names(options, history)
+        _may_be_ambiguous(history.reading)
+        or options.own_model
+        or queue_names(options, history)
+        or doubtful_client_fields(history)
     ):
         history = history.with_source(file=None)  # Nothing is ambiguous, so the file's bytes need not be kept.
     check = _Check(replace(options, store=store_of(file, history.reading)), budget, name or source, run_of(file))
-    lines = LineNumbers(history, file, options.format, options.read_options)
+    lines = LineNumbers(history, file, options.format, options.read_options, content)
     try:
         for result in check.results(history):
             yield result if check.run_dir else with_culprit_lines(result, lines)
@@ -139,19 +143,11 @@ def _may_be_ambiguous(mapping: FieldMapping) -> bool:
     return bool(mapping.questions or mapping.answers) or may_have_status_codes
 
 
-def _load(file: str, options: CheckOptions) -> History:
-    """Load a history. It may lack timestamps if the level needs only the order of each client's operations."""
-    try:
-        return load_with(file, options.format, options.read_options)
-    except NoTimesError:
-        if options.level is None or options.level == LINEARIZABLE or respects_time(options.level):
-            raise
-    # Declare that no field holds the invocation time.
-    history = load_with(file, options.format, {**options.read_options, **field_option("call")})
-    if options.level in WITHOUT_TIMES:
-        return history
-    # An isolation checker also reports the stronger levels that hold, and must not take line order for real time.
-    return history.with_labels(replace(history.labels, times="none"))
+def _load(file: str, options: CheckOptions) -> tuple[History, bytes | None]:
+    """Load a history. Also return the content for line numbers, if it is short and not that of an ordinary file."""
+    data = files.read(file)  # A pipe can be read only once.
+    history = load_for_level(partial(load_content, file, data, options.format), options)
+    return history, None if os.path.isfile(file) or len(data) >= MAX_REREAD_BYTES else data
 
 
 class _Check(Struct, frozen=True):
@@ -188,6 +184,10 @@ class _Check(Struct, frozen=True):
         first_result, stages = start()
         if question := self._ask_about_status_codes(history, first_result):
             yield question
+            return
+
+        if results := self._with_possible_clients(history, first_result):
+            yield from results
             return
 
         ambiguous_result, notes = self._check_assumption(history, first_result)
@@ -246,6 +246,22 @@ class _Check(Struct, frozen=True):
             alternatives.append(Alternative(label, grade, command_line(choice)))
         reason = f"It depends on what the responses to {' and '.join(names)} are:"
         return replace(self.unknown_result(history, mapping, reason), alternatives=tuple(alternatives))
+
+    def _with_possible_clients(self, history: History, result: CheckResult) -> Iterable[CheckResult] | None:
+        """If the verdict is unknown only because the client field was guessed, confirm that guess or ask about it."""
+        fields = doubtful_client_fields(history) if result.grade == "unknown" else ()
+        reread = history.reread
+        if not fields or reread is None:
+            return None
+        from .guessed_client import client_alternatives, confirms_guess
+
+        alternatives = client_alternatives(fields, lambda option: next(self.results(reread(option))))
+        if not alternatives:
+            return None
+        if confirms_guess(fields[0], alternatives):
+            return self.results(reread(field_option("client", fields[0])))
+        reason = f"No two operations have the same `{fields[0]}`. It depends on which field is the client:"
+        return [replace(self.unknown_result(history, history.reading, reason), alternatives=tuple(alternatives))]
 
     def _is_misread(self, interpretation: History, default: History) -> bool:
         """Return whether an interpretation uses other fields than the default, and does not fit the user's model."""
@@ -338,15 +354,22 @@ class _Check(Struct, frozen=True):
         if mapping is not None and choice.model is not None and options.own_model is None:
             choice = with_counts(choice, history, mapping.with_meaning(COUNT), options.level, options.engine)
             mapping = with_ignored_responses(mapping, history, choice)
-        if options.level is not None and choice.model is not None:
+        if options.level is None or choice.model is not None:
             choice = at_level(choice, options.level)
         choice = replace(choice, notes=(*choice.notes, *notes))
 
         # Run them. The first stage has the verdict, and later ones add a counterexample and weaker guarantees.
         is_unfinished = self.run_dir is not None and record is None
-        for stage in _verdicts_of(choice, self.budget):
+        for stage in self._verdicts(choice, history.source.truncation):
             result = CheckResult(self.name, history, choice, stage, self.budget, record, mapping, is_unfinished)
             yield self._defer_to_recorded_verdict(result)
+
+    def _verdicts(self, choice: CheckerChoice, truncation: Truncation | None) -> Iterator[Verdicts]:
+        if truncation is None:
+            return _verdicts_of(choice, self.budget)
+        from .truncated_files import certain_verdicts
+
+        return certain_verdicts(choice, truncation, partial(_verdicts_of, budget=self.budget))
 
     def _defer_to_recorded_verdict(self, result: CheckResult) -> CheckResult:
         """Use a stored run's own verdict if a model that was merely inferred does not accept its history.

@@ -160,21 +160,24 @@ def checkers_at_level(
     return choice
 
 
-def at_level(choice: CheckerChoice, level: str) -> CheckerChoice:
-    """Replace the linearizability checker with the checker for a consistency level."""
-    model = model_in(choice.checkers[0])
-    if model is None:
-        return choice
-    if level == consistency_levels.LINEARIZABLE:
-        if choice.history.labels.times != "none":
+def at_level(choice: CheckerChoice, level: str | None) -> CheckerChoice:
+    """Replace each linearizability checker with the checker for a consistency level.
+
+    Without times, the strongest level is sequential consistency, which must be checked for all keys together. It is
+    then the default, and can still refute linearizability.
+    """
+    history = choice.history
+    if level is None or level == consistency_levels.LINEARIZABLE:
+        if history.labels.times != "none":
             return choice
-        reason = (
-            f"linearizability cannot be checked without times: record them, or pass {spelled('level', 'sequential')}"
-        )
-        return replace(choice, history=choice.history.with_source(unjudged=reason))
+        if level is not None:
+            advice = f"record them, or pass {spelled('level', 'sequential')}"
+            history = history.with_source(unjudged=f"linearizability cannot be checked without times: {advice}")
+        level = "sequential"
     from splitbrain.checkers.consistency.checker import consistency
 
-    return replace(choice, checkers=(consistency(model, level),))
+    checkers = (consistency(model, level) if (model := model_in(each)) else each for each in choice.checkers)
+    return replace(choice, history=history, checkers=tuple(checkers))
 
 
 def maelstrom_workload(history: History, store: Store, chosen: "Workload | None") -> str | None:
@@ -254,6 +257,8 @@ def with_counts(
     """Adapt the model so that the `counting` operations return counts. Raises UsageError for a weaker level."""
     if not counting or choice.model is None:
         return choice
+    if history.labels.times == "none":
+        level = level or "sequential"
     if level not in (None, consistency_levels.LINEARIZABLE):
         raise UsageError(f"counts are not checked at the level {level}: use <all>=ok instead of <all>=count")
     from splitbrain.checkers.models.counts import adapted_to_counts

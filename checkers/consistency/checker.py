@@ -11,6 +11,7 @@ Wawrzyniak, "From session causality to causal consistency", PDP 2004).
 
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 from typing import Final, cast
 
 from msgspec import Struct
@@ -90,20 +91,21 @@ class _Consistency(Struct, frozen=True):
         if self.name == "sequential":
             return self._check_sequential(history, budget)
         registers = versions(self.model, history)
+        check_guarantees = partial(self._check_guarantees, has_times=history.labels.times != "none")
         return decide(
-            self.model, registers, self._check_guarantees, budget, lambda: self._check_sequential(history, budget).holds
+            self.model, registers, check_guarantees, budget, lambda: self._check_sequential(history, budget).holds
         )
 
     def _check_sequential(self, history: History, budget: Budget) -> Finding:
         if self.model.access is None and _has_quick_linearization(self.model, history, budget):
-            return Finding(Validity.VALID, "the history is even linearizable")
+            return Finding(Validity.VALID, "" if history.labels.times == "none" else "the history is even linearizable")
         verdict = sequential(self.model).check(history, budget)
         indexes = {*cast("Sequence[int]", verdict.details["operations"])}
         if verdict.validity is not Validity.INVALID or len(indexes) > MAX_COUNTEREXAMPLE_OPERATIONS:
             return Finding(verdict.validity, verdict.reason)
         return violation("no sequential order", [verdict.reason], (each for each in history if each.index in indexes))
 
-    def _check_guarantees(self, registers: Sequence[Versions]) -> Finding:
+    def _check_guarantees(self, registers: Sequence[Versions], *, has_times: bool) -> Finding:
         """Check each key separately, and then the causal chains across keys if the level requires it."""
         required = _GUARANTEES_BY_LEVEL[self.name]
         is_causal = self.name == "causal"
@@ -123,7 +125,7 @@ class _Consistency(Struct, frozen=True):
             if across_keys.validity is not Validity.VALID:
                 return across_keys
 
-        fails_in_real_time = any(_breaks(broken, required) for broken in violations)
+        fails_in_real_time = has_times and any(_breaks(broken, required) for broken in violations)
         return Finding(
             Validity.VALID,
             "but not if versions are in real-time order" if fails_in_real_time else "",

@@ -14,6 +14,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from splitbrain.histories.columns import OUTCOMES
 from splitbrain.histories.history import History
 from splitbrain.support.advice import spelled
 
@@ -34,12 +35,32 @@ def unproven_sessions_reason(history: History, holds: Callable[[History], bool])
 
 
 def missing_clients_reason(history: History) -> str:
-    """Return why sessions cannot be checked if some operations have no client, and otherwise ""."""
-    anonymous = history.labels.anonymous
-    if not anonymous:
+    """Return why sessions cannot be checked if some clients are missing or may be request ids, and otherwise ""."""
+    if anonymous := history.labels.anonymous:
+        problem = "1 operation has no client" if anonymous == 1 else f"{anonymous:,} operations have no client"
+    elif fields := doubtful_client_fields(history):
+        problem = f"no two operations have the same `{fields[0]}`"
+    else:
         return ""
-    subject = "1 operation has" if anonymous == 1 else f"{anonymous:,} operations have"
-    return f"{subject} no client, so the sessions are unknown: pass {spelled('fields', 'client=NAME')}"
+    return f"{problem}, so the sessions are unknown: pass {spelled('fields', 'client=NAME')}"
+
+
+def doubtful_client_fields(history: History) -> tuple[str, ...]:
+    """Return the file's `possible_clients` if no guessed client has two operations, so that no session is tested.
+
+    Failed operations do not count, because the attempts of one transaction may share its id.
+    """
+    if history.reading is None or not history.reading.possible_clients:
+        return ()
+    client_of = dict(history.labels.clients)
+    clients = set()
+    for process, outcome in zip(history.columns.process, history.columns.outcome, strict=True):
+        if OUTCOMES[outcome] != "fail":
+            client = client_of.get(process, process)
+            if client in clients:
+                return ()
+            clients.add(client)
+    return history.reading.possible_clients if len(clients) > 1 else ()
 
 
 def is_split(history: History) -> bool:

@@ -21,7 +21,7 @@ from ..orders.sequential_orders import guess, is_sequential
 from ..orders.version_graph import VersionGraph, version_graph
 from ..orders.versions import Versions, versions
 from ..verdict import Validity, Verdict
-from .clients import is_split
+from .clients import doubtful_client_fields, is_split
 from .sequential import Sequential, decide, find_single_key_violation
 from .sessions import GUARANTEES, SessionViolation, describe_violation, find_violations, status
 from .sessions import as_data as broken_as_data
@@ -43,6 +43,8 @@ MAX_PRECEDENCE_CELLS: Final = 50_000
 
 MAX_EXPLAINED_VIOLATIONS: Final = 2
 """The maximum number of session violations that `lines` explains."""
+
+_DOUBTFUL_CLIENTS: Final = "no guessed client has two operations"
 
 
 @dataclass(frozen=True)
@@ -76,6 +78,8 @@ class Graded:
     """Whether the loader split a client into several processes, and thus into several sessions."""
     anonymous: bool = False
     """Whether the file has operations without a client."""
+    has_doubtful_clients: bool = False
+    """Whether the field that was taken for the client may only number the operations."""
 
 
 def grade(history: History, model: Model, budget: Budget, suspects: Collection[Value] | None = None) -> Graded:
@@ -91,6 +95,7 @@ def _check_weaker_levels(history: History, model: Model, budget: Budget, suspect
     deadline = None if budget.seconds is None else monotonic() + budget.seconds
     by_key, left_out = _select_keys(model, history, suspects)
     has_anonymous = history.labels.anonymous > 0
+    has_doubtful_clients = bool(doubtful_client_fields(history))
 
     registers: Sequence[Versions] = ()
     if model.access is not None:
@@ -106,10 +111,12 @@ def _check_weaker_levels(history: History, model: Model, budget: Budget, suspect
     result = _check_sequential(model, history, graphs, deadline)
     if result.validity is Validity.VALID and has_anonymous:  # Such operations fit almost any order.
         result = Sequential(Validity.UNKNOWN, "some operations have no client")
+    elif result.validity is Validity.VALID and has_doubtful_clients:
+        result = Sequential(Validity.UNKNOWN, _DOUBTFUL_CLIENTS)
 
     key_by_key = False
     lacks_order_across_keys = result.validity is not Validity.VALID and result.scope == "all keys"
-    if lacks_order_across_keys and registers and not left_out and not has_anonymous:
+    if lacks_order_across_keys and registers and not (left_out or has_anonymous or has_doubtful_clients):
         key_by_key = all(_is_sequential_alone(model, register, graph) for register, graph in graphs.values())
 
     return Graded(
@@ -126,6 +133,7 @@ def _check_weaker_levels(history: History, model: Model, budget: Budget, suspect
         repeated=sum(map(_count_repeated_writes, registers)),
         split=is_split(history),
         anonymous=has_anonymous,
+        has_doubtful_clients=has_doubtful_clients,
     )
 
 
@@ -237,6 +245,7 @@ def _describe_guarantees(graded: Graded) -> str:
         "some keys were not checked": graded.left_out,
         "a client begins a new session after an unknown outcome, or while it waits for a response": graded.split,
         "operations without a client belong to no session": graded.anonymous,
+        _DOUBTFUL_CLIENTS: graded.has_doubtful_clients,
     }
     caveats = ", and ".join(limit for limit, applies in limits.items() if applies)
     if not caveats:

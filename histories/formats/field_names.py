@@ -30,7 +30,7 @@ NAMES: Final[dict[str, str]] = {
     "f": "f op operation function func fn fun action method command cmd optype opname opkind operationtype verb type "
     "kind operationname isread iswrite call name rpc api procedure opcode",
     "client": "client process clientid processid proc worker workerid session sessionid thread threadid actor caller "
-    "user goroutine tid pid clientname who conn connection vu threadname fiber coroutine agent requester issuer",
+    "user goroutine tid pid clientname who conn connection vu threadname fiber coroutine agent requester issuer sid",
     "key": "key k register reg object obj variable var item account lock lockname resource path keyname queue "
     "opkey operationkey url uri",
     "source": "from src source fromaccount sender payer debit debitaccount",
@@ -183,6 +183,12 @@ def base_name(field: str) -> str:
 def names_transaction(field: str) -> bool:
     """Whether a part of the name is a word for a transaction."""
     return not _TRANSACTIONS.isdisjoint(parts_of(field))
+
+
+def may_number_requests(client: str) -> bool:
+    """Whether a client field may only number requests: `tid` is a thread or a transaction, and `id` may be anything."""
+    field = client.rpartition("+")[2]  # In `host+thread`, the last part tells the clients apart.
+    return stem(field) == "tid" or "client" not in candidate_meanings(field)
 
 
 def fields_suggesting(meaning: str, fields: Iterable[str]) -> list[str]:

@@ -30,12 +30,15 @@ class Frame(Struct, frozen=True):
     warnings: Sequence[str] = ()
     truncation_error: HistoryError | None = None
 
-    def applied_to(self, history: History) -> History:
-        """Add the warnings to the records' history. Raises `HistoryError` if a whole operation was truncated."""
+    def applied_to(self, history: History) -> History | None:
+        """Add the warnings to the records' history.
+
+        Return None if a whole operation was truncated, because only the general reader can tell what may be lost.
+        """
         mapping = history.reading
         are_events = mapping is None or mapping.invocations or mapping.format not in ("records", "paired")
         if self.truncation_error and not are_events:
-            raise self.truncation_error
+            return None
         return history.with_warnings((*self.warnings, *history.warnings)) if self.warnings else history
 
 

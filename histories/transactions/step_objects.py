@@ -42,8 +42,10 @@ def with_steps(data: bytes) -> bytes | None:
         return None
     if not re.search(rb"\[\s*\{", data) and re.search(rb'"type"\s*:\s*"(?:invoke|ok)"', data[:1000]):
         return None  # Elle's events need no rewriting.
+    whole_lines, _, last_line = data.rstrip().rpartition(b"\n")
+    is_truncated = data[:1] == last_line[:1] == b"{" and not last_line.endswith(b"}")
     try:
-        records = [*_lines(data)]
+        records = [*_lines(whole_lines if is_truncated else data)]
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
         return None
     if len(records) == 1 and not fields_suggesting("client", records[0]):
@@ -64,7 +66,7 @@ def with_steps(data: bytes) -> bytes | None:
             return None
         other_fields = {name: value for name, value in record.items() if name not in step_fields}
         lines.append(msgspec.json.encode(_transaction(other_fields, steps)) if record else b"")
-    return b"\n".join(lines)
+    return b"\n".join([*lines, last_line] if is_truncated else lines)  # The general reader reports that line.
 
 
 def json_records(data: bytes) -> Iterator[_Record]:

@@ -41,12 +41,13 @@ def events_in(path: str, data: bytes) -> list[Event] | None:
     """Return the events if the file has only completions of non-transactional operations, and otherwise None."""
     if b"invoke" in data:
         return None
+    source = Records(path, data)
     try:
-        forms = [form for _, form in edn.elements(path, data.decode())] if is_edn(data) else [*Records(path, data)]
+        forms = [form for _, form in edn.elements(path, data.decode())] if is_edn(data) else [*source]
         events = [event for event in map(event_of, forms) if event.get("process") != NEMESIS]
     except (HistoryError, UnicodeDecodeError):
         return None
-    return events if all(map(_is_plain_completion, events)) else None
+    return events if all(map(_is_plain_completion, events)) and not source.truncation_error else None
 
 
 def _is_plain_completion(event: Event) -> bool:

@@ -61,6 +61,7 @@ class MappingBuilder:
         self.used_tokens: set[str] = set()
         """The entries of `--answers` that were looked up."""
         self.needs_operation: dict[str, str] = {}
+        self.possible_clients: tuple[str, ...] = ()
 
     def build(self) -> FieldMapping:
         """Return the mapping built so far."""
@@ -81,6 +82,7 @@ class MappingBuilder:
             self.conditions,
             tuple(self._literal_tokens()),
             self.needs_operation,
+            self.possible_clients,
         )
 
     def _literal_tokens(self) -> list[str]:

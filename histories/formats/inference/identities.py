@@ -55,6 +55,8 @@ def _choose(sample: Sample, meaning: str) -> None:
     """
     fields = [field for field in sample.free(meaning) if not field.has_ambiguous_name]  # `item` may be a value.
     fields = [field for field in fields if not _are_endpoints(sample, field, has_rivals=len(fields) > 1)]
+    if len(fields) > 1:  # Beside another client field, a `tid` that never repeats is a transaction id.
+        fields = [field for field in fields if field.stem != "tid" or len(field.inputs()) < len(sample.kinds)]
     if not fields or sample.builder.fields_for(meaning):
         return
     best, *rest = sorted(fields, key=_sort_key)

@@ -81,6 +81,9 @@ class Pairing:
     def _named_clients(self) -> list[str]:
         """Return the fields named like clients. If machines share client ids, `machine+client` comes first."""
         fields = sorted(self.search.candidates("client", bool), key=self.is_constant)  # `bool` accepts any field.
+        if len(fields) > 1:  # Beside another client field, a `tid` that never repeats is a transaction id.
+            invocations = sum(self.is_invocation)
+            fields = [field for field in fields if stem(field) != "tid" or self.distinct_count(field) < invocations]
         if fields and not self.builder.is_user_specified("client"):
             for machine in self.free:
                 is_machine = stem(machine) in MACHINES or (stem(machine) == "host" and not self.pairs_events(fields[0]))
@@ -92,6 +95,7 @@ class Pairing:
     def _ids(self) -> list[str]:
         """Return the fields that pair the events and have a unique value per operation."""
         fields = [field for field in self.free if candidate_meanings(field).keys() <= {"id", "index"}]
+        fields += [field for field in self.free if stem(field) == "tid" and field not in self.named_clients]
         fields = [
             field
             for field in fields

@@ -107,8 +107,6 @@ def _times(mapping: FieldMapping, table: Table, meaning: str, rows: Sequence[int
 
 
 def _operation_layout(mapping: FieldMapping, table: Table) -> Layout:
-    if table.source.truncation_error:  # Other operations may have observed the effect of the truncated one.
-        raise table.source.truncation_error
     f = functions_of(mapping, table)
     faults = fault_rows(mapping, table)
     rows = [row for row, name in enumerate(f) if name and row not in faults]

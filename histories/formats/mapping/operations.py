@@ -31,6 +31,7 @@ from .labels import labels_of
 from .layout import layout_of
 from .retries import with_merged_retries
 from .tags import with_tags
+from .truncation import truncation_of
 from .urls import holds_urls, objects_in
 
 
@@ -113,7 +114,8 @@ def _build_history(cells: Cells) -> tuple[History, list[int]]:
     history = with_value_conventions(cells, history, stated)
     _require_pairs(cells, history)
     labels = labels_of(mapping, table, layout, columns.process, values_at(layout.invocation_rows, indices))
-    return history.with_labels(labels).with_source(process_splits=splits), indices
+    history = history.with_labels(labels).with_source(process_splits=splits)
+    return history.with_source(truncation=truncation_of(mapping, table, history)), indices
 
 
 def operation_fields(cells: Cells, clients: Sequence[int | str]) -> dict[str, Sequence[Any]]:

@@ -3,6 +3,7 @@
 import re
 from codecs import utf_8_decode
 from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, TypeVar
 
 import msgspec
@@ -24,6 +25,8 @@ Row = TypeVar("Row")
 UNDECODABLE: Final = (msgspec.DecodeError, ValueError, RecursionError)
 """The errors that decoders raise for a text that they cannot read."""
 
+_MAX_RECOVERED_BYTES: Final = 4096
+
 
 class Source:
     """A file that is being read: its bytes, the number (from 1) of the line that is read, and the warnings so far."""
@@ -36,7 +39,9 @@ class Source:
         self.spellings: dict[int, dict[str, str]] = {}
         """Line -> field -> the original text of a cell that was parsed as, for example, a float, a boolean or null."""
         self.truncation_error: HistoryError | None = None
-        """The error for a truncated last record that was skipped. It is raised if records are whole operations."""
+        """The error for a truncated last record that was skipped. It is raised if there are no other records."""
+        self.truncated_record: Record = {}
+        """The complete fields of that record, as far as they are known."""
 
     def lines(self, decode: Callable[[bytes], Row], first: int = 1) -> Iterator[Row]:
         """Yield the decoded non-blank JSON lines, starting at line `first`. Raises `HistoryError`.
@@ -76,11 +81,21 @@ class Source:
         if not is_truncated:
             raise self.error_here(why) from None
         self.truncation_error = self.error_here(why)
+        self.truncated_record = _complete_fields(self.data.rstrip().rpartition(b"\n")[2])
         self.warnings.append(f"line {self.number}, the last, is truncated and was ignored: {why}")
 
     def error_here(self, reason: str) -> HistoryError:
         """Build an error that names the file and the current line."""
         return HistoryError(reason, self.path, self.number)
+
+
+def _complete_fields(line: bytes) -> Record:
+    """Return the fields of a truncated JSON object that a comma follows."""
+    line = line[:_MAX_RECOVERED_BYTES]
+    while line := line.rpartition(b",")[0]:
+        with suppress(*UNDECODABLE):
+            return msgspec.json.decode(line + b"}", type=dict)
+    return {}
 
 
 def ignored_line_warnings(lines: list[int]) -> list[str]:

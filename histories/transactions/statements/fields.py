@@ -25,7 +25,7 @@ from ...formats.vocabulary import BOUNDARIES, OPERATIONS, SCANNING, known_meanin
 from ..columns import APPEND, DELETE, SCAN
 from . import sql
 from .log import Log
-from .statement import READ, SETTING, STEPS, WRITE, Statement
+from .statement import ENDS, READ, SETTING, STEPS, WRITE, Statement
 
 _STATEMENT_MEANINGS: Final = ("txn", "f", "low", "high", "where", "table", "rows")
 _GENERAL_MEANINGS: Final = ("client", "outcome", "error", "key", "value", "input", "output", "found")
@@ -174,7 +174,21 @@ def _fits(log: Log, builder: MappingBuilder, meaning: str, field: str) -> bool:
         return any(kind_of(value, builder.options) in STEPS for value in _first_values(log, field))
     if meaning == "outcome" and not candidate_meanings(field).keys().isdisjoint(("output", "value")):
         return _has_outcomes_of_reads(log, builder, field)
+    if meaning == "client" and stem(field) == "tid" and len(fields_suggesting("client", builder.free(log.names))) > 1:
+        return _outlasts_a_transaction(log, builder, field)  # Otherwise it is a transaction id.
     return True
+
+
+def _outlasts_a_transaction(log: Log, builder: MappingBuilder, field: str) -> bool:
+    """Whether a value of the field occurs in two transactions. Without commits, each statement is one."""
+    statement_fields = builder.fields_for("f")
+    ends = [
+        record.get(field)
+        for record in log.records
+        if any(kind_of(record.get(name), builder.options) in ENDS for name in statement_fields)
+    ]
+    ids = [*map(str, ends or log.values(field))]
+    return len({*ids}) < len(ids)
 
 
 def _has_outcomes_of_reads(log: Log, builder: MappingBuilder, field: str) -> bool:

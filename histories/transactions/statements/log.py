@@ -7,6 +7,7 @@ from itertools import chain, islice
 from typing import Any
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from splitbrain.errors import HistoryError
 
@@ -33,6 +34,7 @@ class Log(Struct, frozen=True, dict=True):
     lines: Sequence[int]
     names: Sequence[str]
     warnings: Sequence[str] = ()
+    truncated_line: int | None = None
 
     def values(self, field: str) -> list[Any]:
         """The values in a field, without null."""
@@ -73,7 +75,8 @@ def read_log(path: str, data: bytes, first: Log) -> Log:
     for record in with_deadline_checks(_as_written(source) if is_plain else source):
         records.append(record)
         lines.append(source.number)
-    return _log(path, records, lines, source.warnings)
+    log = _log(path, records, lines, source.warnings)
+    return replace(log, truncated_line=source.truncation_error.line) if source.truncation_error else log
 
 
 def _log(path: str, records: Sequence[Record], lines: Sequence[int], warnings: Sequence[str]) -> Log:

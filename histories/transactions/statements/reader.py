@@ -14,8 +14,10 @@ from splitbrain.support.garbage_collection import without_collector
 
 from ...field_mapping import NO_OPTIONS, Options, UnsupportedChoice
 from ...formats.inference.builder import MappingBuilder
+from ...formats.inference.guessed_client import possible_clients
 from ...formats.vocabulary import operation
 from ...history import History
+from ...source import Truncation
 from . import ambiguities, computed, fields, named_steps, uncounted
 from .calls import first_field, statements_of
 from .log import Log, first_records, read_log
@@ -90,14 +92,22 @@ def _history(log: Log, options: Options, more: Options = NO_OPTIONS) -> History:
     if labels.times == "none":
         warnings.append(_NO_TIMES)
 
+    builder.possible_clients = possible_clients(builder, log.values)
     mapping = builder.build()
-    anonymous = sum(transaction.statements[0].session is None for transaction in transactions)
+    has_sessions = builder.fields_for("client") != builder.fields_for("txn")  # Events may be paired by transaction.
+    anonymous = sum(not has_sessions or transaction.statements[0].session is None for transaction in transactions)
     labels = replace(labels, clients=tuple(clients), anonymous=anonymous)
     # With `coarse`, equal times count as concurrent. A reason in `unjudged` rules out a valid verdict.
     empty = History(warnings=(*warnings, *map(str, mapping.questions)), coarse=True, labels=labels)
     history = empty.with_operations(operations).with_source(reading=mapping, unjudged=unchecked_reason)
+    if log.truncated_line and {_NO_ENDS, _NO_BOUNDARIES} & {*warnings}:  # The lost statement may have committed.
+        history = history.with_source(truncation=Truncation(f"line {log.truncated_line}"))
     # The checker rereads the log to try the other choices.
-    return history.with_reader(partial(_history, log, options)) if mapping.questions else history
+    return (
+        history.with_reader(partial(_history, log, options))
+        if mapping.questions or mapping.possible_clients
+        else history
+    )
 
 
 def _ask_about_autocommit(statements: list[Statement], builder: MappingBuilder, path: str) -> list[str]:

@@ -125,8 +125,8 @@ def test_each_dialect_gets_the_correct_verdict(name: str, tmp_path: Path) -> Non
 
 def test_trailing_nul_bytes_are_reported(tmp_path: Path) -> None:
     (tmp_path / "history").write_text(lines(*STORE) + "\n" + "\0" * 100)
-    with pytest.raises(splitbrain.HistoryError, match=":4: not JSON: NUL bytes, possibly left by a power failure"):
-        splitbrain.load(tmp_path / "history")
+    (warning,) = splitbrain.load(tmp_path / "history").warnings
+    assert warning.startswith("line 4, the last, is truncated and was ignored: not JSON: NUL bytes, possibly left by")
 
 
 @pytest.mark.parametrize(

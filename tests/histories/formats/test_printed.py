@@ -58,8 +58,8 @@ def test_structs_as_they_are_printed(form: str, before: str, between: str, tmp_p
 def test_a_printed_record_without_its_end(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     file = tmp_path / "printed"
     file.write_text("{Client:0 Op:write Value:1 Start:0 End:5}\n{Client:0 Op:write Val")
-    assert run(["check", str(file)]) == BAD_INPUT
-    assert "printed:2: the record is unterminated" in capsys.readouterr().err
+    assert run(["check", str(file)]) == 2  # Only a write remains.
+    assert "line 2, the last, is truncated and was ignored: the record is unterminated" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize(

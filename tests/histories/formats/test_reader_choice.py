@@ -177,7 +177,7 @@ ANONYMOUS = ARRAY.replace(b"client", b"n")
     ("data", "is_native"),
     [
         pytest.param(LINES + b"--- PASS: TestKv (1.2s)\nPASS\n\nok  \tkv\t1.3s\n", True, id="footer"),
-        pytest.param(LINES + b"PASS", True, id="footer without a newline"),
+        pytest.param(LINES + b"PASS", False, id="footer without a newline"),
         pytest.param(LINES + b"PASS\nclient=1 op=read key=0 value=5 start=7 end=9\n", False, id="record in a footer"),
         pytest.param(LINES[:-9] + b"\nPASS\n", False, id="truncated before a footer"),
         pytest.param(b'{"name": "kv",\n"run": {"history": %s}, "nodes": [{"id": 1}]}' % ARRAY, True, id="wrapper"),

@@ -261,14 +261,14 @@ def test_errors_give_line_and_reason(format: str, lines: list[dict[str, object]]
     assert refusal(format, *lines) == message
 
 
-def test_a_torn_last_line_may_be_left_out_only_where_lines_are_in_real_time_order() -> None:
+def test_a_torn_last_line_loses_an_operation_only_if_it_has_no_invocation_line() -> None:
     whole = json.dumps(line(0, "invoke", 1)).encode()
     history = read("e", whole + b"\n" + whole[:20], "events", {})
     assert len(history) == 1
     assert history.warnings == ("line 2, the last, is truncated and was ignored: not JSON: cut off",)
     whole = json.dumps(row(0, 1, 2)).encode()
-    with pytest.raises(HistoryError, match="p:2: not JSON: cut off"):
-        read("p", whole + b"\n" + whole[:20], "paired", {})
+    assert history.source.truncation is None
+    assert read("p", whole + b"\n" + whole[:20], "paired", {}).source.truncation.location == "line 2"
 
 
 REAL = {

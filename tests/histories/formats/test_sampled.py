@@ -159,7 +159,7 @@ def loaded(path: Path) -> object:
         ({"start": None}, ":4501: the operation has no start time"),
         ({"arg": None}, "f='write', key='k9', input=None"),
         ({"seq": 9000}, "are retries"),
-        (None, ":4501: not JSON: cut off"),
+        (None, "line 4501, the last, is truncated"),
     ],
     ids=["status", "unit", "null time", "null value", "repeated id", "truncated"],
 )
