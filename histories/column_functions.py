@@ -63,12 +63,19 @@ def group_equal_rows(*columns: "array[int]") -> "tuple[array[int], array[int]]":
     Groups are numbered from 0 in order of first appearance. The columns have type `i` or `B`.
     """
     if NATIVE:
-        row_groups, first = _reader.kinds(*columns)
-        return array("i", row_groups), array("i", first)
+        return _reader.kinds(*columns)
     groups: dict[tuple[int, ...], tuple[int, int]] = {}
     rows = enumerate(zip(*columns, strict=True))
     numbers = array("i", [groups.setdefault(content, (len(groups), row))[0] for row, content in rows])
     return numbers, array("i", [row for _, row in groups.values()])
+
+
+def outermost_rows(column: "array[int]", count: int) -> Set[int]:
+    """Return the first and the last row of each of the first `count` distinct numbers in a column of type `i`."""
+    if NATIVE:
+        return {*array("i", _reader.outermost_rows(column, count))}
+    last_rows = {number: row for row, number in enumerate(column)}
+    return {row for number in [*last_rows][:count] for row in (column.index(number), last_rows[number])}
 
 
 def rows_with(column: "array[int]", numbers: Set[int]) -> "array[int]":
@@ -78,7 +85,7 @@ def rows_with(column: "array[int]", numbers: Set[int]) -> "array[int]":
     mask = bytearray(max(numbers, default=0) + 1)
     for number in numbers:
         mask[number] = 1
-    return array("i", _reader.rows_with(column, mask))
+    return _reader.rows_with(column, mask)
 
 
 def take_rows(column: "array[int]", rows: "array[int]") -> "array[int]":

@@ -5,6 +5,7 @@
 
 #include <exception>
 #include <new>
+#include <optional>
 #include <unordered_set>
 #include <vector>
 
@@ -57,6 +58,12 @@ Ref move_to_array(std::vector<Element>& column) {
     Ref view(PyMemoryView_FromMemory(reinterpret_cast<char*>(elements.data()), size, PyBUF_READ));
     const Ref none(PyObject_CallMethod(array, "frombytes", "N", view.release()));
     return array;
+}
+
+// A tuple of arrays.
+template <class... Elements>
+PyObject* arrays_of(std::vector<Elements>&... columns) {
+    return PyTuple_Pack(sizeof...(columns), static_cast<PyObject*>(move_to_array(columns))...);
 }
 
 // The columns refer to the list `values_json` by index. `other_lines` locates the lines that Python parses itself, such
@@ -310,14 +317,26 @@ PyObject* py_rows_by_time(PyObject*, PyObject* source) {
 // Groups the rows that are equal in all columns. Returns each row's group, and each group's first row.
 PyObject* py_group_equal_rows(PyObject*, PyObject* columns) {
     return guarded([&] {
-        std::vector<int32_t> groups, first_rows;
+        std::optional<RowGroups> rows;
         for (Py_ssize_t i = 0; i < PyTuple_Size(columns); ++i)
-            first_rows = with_column(PyTuple_GetItem(columns, i), [&](const auto& column) {
-                // All rows start in group 0, and each column splits the groups further.
-                groups.resize(i ? common_length(column, groups) : column.size());
-                return split_groups(groups, column.data());
+            with_column(PyTuple_GetItem(columns, i), [&](const auto& column) {
+                if (!rows) rows.emplace(column.size());
+                common_length(column, *rows);
+                rows->split(column.data());
             });
-        return Py_BuildValue("NN", bytes_of(groups), bytes_of(first_rows));
+        if (!rows) rows.emplace(0);
+        std::vector<int32_t> first_rows = rows->renumber();
+        return arrays_of(rows->groups, first_rows);
+    });
+}
+
+PyObject* py_outermost_rows(PyObject*, PyObject* arguments) {
+    PyObject* source;
+    unsigned count;
+    if (!PyArg_ParseTuple(arguments, "OI", &source, &count)) return nullptr;
+    return guarded([&] {
+        const Column<int32_t> column(source);
+        return bytes_of(outermost_rows(column.data(), column.size(), count));
     });
 }
 
@@ -327,7 +346,8 @@ PyObject* py_rows_with(PyObject*, PyObject* arguments) {
     return guarded([&] {
         const Column<uint8_t> wanted(flags);
         return with_column(source, [&](const auto& column) {
-            return bytes_of(rows_with(column.data(), column.size(), wanted.data(), wanted.size()));
+            std::vector<int32_t> rows = rows_with(column.data(), column.size(), wanted.data(), wanted.size());
+            return move_to_array(rows).release();
         });
     });
 }
@@ -394,34 +414,46 @@ PyObject* guarded_or_none(Body body) {
     }
 }
 
-// The first rows with the least and with the greatest positive time; 0 if there is none.
-std::pair<Py_ssize_t, Py_ssize_t> extreme_rows(const std::vector<int64_t>& times) {
-    const auto is_earlier = [](int64_t x, int64_t y) { return x > 0 && (y <= 0 || x < y); };  // Times <= 0 sort last.
-    return {std::min_element(times.begin(), times.end(), is_earlier) - times.begin(),
-            std::max_element(times.begin(), times.end()) - times.begin()};
+// Returns `count` elements as bytes, which `fill(elements)` writes in place. That saves a copy.
+template <class Element, class Fill>
+Ref filled_bytes(size_t count, Fill fill) {
+    Ref bytes(PyBytes_FromStringAndSize(nullptr, static_cast<Py_ssize_t>(count * sizeof(Element))));
+    fill(reinterpret_cast<Element*>(PyBytes_AsString(bytes)));
+    return bytes;
 }
 
-// A cell is the number of a distinct text. Those up to `null` are reserved; the others get an (offset, length) span.
-PyObject* to_python(RecordColumns& columns, Text data, bool is_json) {
-    const size_t cells = RecordColumns::null + columns.texts.size();
-    std::vector<int64_t> spans(2 * cells);
-    std::vector<CellType> types(cells);
-    for (size_t cell = RecordColumns::null + 1; cell < cells; ++cell) {
-        const Text text = columns.texts[cell - RecordColumns::null];
-        spans[2 * cell] = text.data() - data.data();
-        spans[2 * cell + 1] = static_cast<int64_t>(text.size());
-        types[cell] = type_of(text, is_json);
+// The first rows with a field's least and greatest time, other than zero and placeholders; 0 if there is none.
+std::pair<Py_ssize_t, Py_ssize_t> extreme_rows(const RecordColumns::Field& field) {
+    std::pair<Py_ssize_t, Py_ssize_t> rows;
+    int64_t least = INT64_MAX, greatest = INT64_MIN;
+    for (size_t row = 0; row < field.times.size(); ++row) {
+        if (field.cells[row] <= static_cast<int32_t>(TimeType::zero)) continue;
+        if (field.times[row] < least) least = field.times[rows.first = static_cast<Py_ssize_t>(row)];
+        if (field.times[row] > greatest) greatest = field.times[rows.second = static_cast<Py_ssize_t>(row)];
     }
+    return rows;
+}
+
+// The offset and the length of a cell's text. Both are 0 for the reserved cells, which are those up to `null`.
+using Span = std::array<uint64_t, 2>;
+
+PyObject* to_python(RecordColumns& columns, std::vector<CellType>& types, Text data) {
+    Ref spans = filled_bytes<Span>(types.size(), [&](Span* span_of) {
+        std::fill_n(span_of, RecordColumns::null + 1, Span{});
+        for (size_t cell = RecordColumns::null + 1; cell < types.size(); ++cell) {
+            const Text text = columns.texts[cell - RecordColumns::null];
+            span_of[cell] = {static_cast<uint64_t>(text.data() - data.data()), text.size()};
+        }
+    });
     columns.texts = {};
     PyObject* fields = build_list([&](PyObject* list) {
         for (auto& field : columns.fields) {
-            const auto [earliest, latest] = extreme_rows(field.times);
-            append(list, Py_BuildValue("(y#NN(nn))", field.path.data(), static_cast<Py_ssize_t>(field.path.size()),
-                                       move_to_bytes(field.cells), move_to_bytes(field.times), earliest, latest));
+            const auto [earliest, latest] = extreme_rows(field);
+            append(list, Py_BuildValue("(y#N(nn))", field.path.data(), static_cast<Py_ssize_t>(field.path.size()),
+                                       arrays_of(field.cells, field.times), earliest, latest));
         }
     });
-    return Py_BuildValue("NNNNN", fields, move_to_bytes(columns.offsets), move_to_bytes(columns.lines),
-                         move_to_bytes(spans), move_to_bytes(types));
+    return Py_BuildValue("NNN", fields, arrays_of(columns.offsets, columns.lines, types), spans.release());
 }
 
 // Takes (data, CSV delimiter or "", nanoseconds per unit for each timestamp field, record limit, is_edn, threads).
@@ -444,12 +476,17 @@ PyObject* scan_records(PyObject*, PyObject* arguments) {
             if (PyErr_Occurred()) throw PythonError{};
         }
         const Text data(bytes, static_cast<size_t>(size));
+        std::vector<CellType> types;
         without_gil([&](const auto& check_signals) {
-            if (is_edn) return EdnScanner(data, columns).scan(check_signals);
-            *delimiter ? CsvScanner(data, *delimiter, columns).scan(check_signals)
-                       : scan_json(data, columns, {threads, check_signals});
+            if (is_edn)
+                EdnScanner(data, columns).scan(check_signals);
+            else if (*delimiter)
+                CsvScanner(data, *delimiter, columns).scan(check_signals);
+            else
+                scan_json(data, columns, {threads, check_signals});
+            types = cell_types(columns.texts, /*is_json=*/!*delimiter, {threads, check_signals});
         });
-        return to_python(columns, data, !*delimiter);
+        return to_python(columns, types, data);
     });
 }
 
@@ -463,24 +500,33 @@ PyObject* cells_as_json(PyObject*, PyObject* arguments) {
                           &is_edn))
         return nullptr;
     return guarded([&] {
-        const Column<std::array<uint64_t, 2>> spans(objects[0]);
+        const Column<Span> spans(objects[0]);
         const Column<CellType> types(objects[1]);
         const Column<uint32_t> cells(objects[2]);
         const size_t count = common_length(spans, types);
-        std::string json = "[";
-        for (size_t i = 0; i < cells.size(); ++i) {
-            const size_t cell = cells.data()[i];
-            if (cell >= count) throw std::out_of_range("no such cell");
-            const auto [offset, length] = spans.data()[cell];
-            if (i) json += ',';
-            const Text text = length ? Text(bytes, static_cast<size_t>(size)).substr(offset, length) : "null";
-            if (!is_edn || !length)
-                append_json(json, text, types.data()[cell], is_json);
-            else if (!EdnToJson::append(text, json))
-                json += "null";  // Python parses this form.
-        }
-        json += ']';
-        return PyBytes_FromStringAndSize(json.data(), static_cast<Py_ssize_t>(json.size()));
+        const Text data(bytes, static_cast<size_t>(size));
+        const auto write_list = [&](auto write) {
+            write("[");
+            for (size_t i = 0; i < cells.size(); ++i) {
+                const size_t cell = cells.data()[i];
+                if (cell >= count) throw std::out_of_range("no such cell");
+                const auto [offset, length] = spans.data()[cell];
+                if (i) write(",");
+                const Text text = length ? data.substr(offset, length) : "null";
+                if (!is_edn || !length) {
+                    write_json(text, types.data()[cell], is_json, write);
+                } else {
+                    std::string json;
+                    write(EdnToJson::append(text, json) ? Text(json) : "null");  // Python parses the other forms.
+                }
+            }
+            write("]");
+        };
+        size_t json_size = 0;
+        write_list([&](Text part) { json_size += part.size(); });
+        return filled_bytes<char>(json_size, [&](char* end) {
+                   write_list([&](Text part) { end = std::copy(part.begin(), part.end(), end); });
+               }).release();
     });
 }
 
@@ -493,15 +539,16 @@ PyObject* pair_events(PyObject*, PyObject* arguments) {
         const Column<uint8_t> invokes(objects[1]);
         const Column<int64_t> times(objects[2]);
         EventPairs pairs(owners.data(), invokes.data(), times.data(), common_length(owners, invokes, times));
-        return Py_BuildValue("NNii", move_to_bytes(pairs.invocations), move_to_bytes(pairs.completions),
-                             int{pairs.is_sorted}, int{pairs.has_abandoned});
+        return Py_BuildValue("Nii", arrays_of(pairs.invocations, pairs.completions), int{pairs.is_sorted},
+                             int{pairs.has_abandoned});
     });
 }
 
 PyObject* order_operations(PyObject*, PyObject* arguments) {
     PyObject* objects[6];
-    if (!PyArg_ParseTuple(arguments, "OOOOOO", &objects[0], &objects[1], &objects[2], &objects[3], &objects[4],
-                          &objects[5]))
+    unsigned threads;
+    if (!PyArg_ParseTuple(arguments, "OOOOOOI", &objects[0], &objects[1], &objects[2], &objects[3], &objects[4],
+                          &objects[5], &threads))
         return nullptr;
     return guarded_or_none([&] {
         const Column<int64_t> clients(objects[0]), calls(objects[1]), returns(objects[2]);
@@ -509,9 +556,9 @@ PyObject* order_operations(PyObject*, PyObject* arguments) {
         const Column<uint8_t> outcomes(objects[4]), keeps_process(objects[5]);
         const size_t size = common_length(clients, calls, returns, lines, outcomes, keeps_process);
         OrderedOperations ordered(
-            {clients.data(), calls.data(), returns.data(), lines.data(), outcomes.data(), keeps_process.data(), size});
-        return Py_BuildValue("NNNN(NN)iN", move_to_bytes(ordered.rows), move_to_bytes(ordered.process),
-                             move_to_bytes(ordered.call), move_to_bytes(ordered.ret),
+            {clients.data(), calls.data(), returns.data(), lines.data(), outcomes.data(), keeps_process.data(), size},
+            {threads, [] {}});
+        return Py_BuildValue("N(NN)iN", arrays_of(ordered.rows, ordered.process, ordered.call, ordered.ret),
                              summary_of(ordered.processes.after_unknown), summary_of(ordered.processes.while_pending),
                              int{ordered.is_order_ambiguous}, bytes_of(ordered.processes.fresh_process_owners()));
     });
@@ -530,6 +577,7 @@ PyMethodDef methods[] = {
     {"rows_by_time", py_rows_by_time, METH_O, "The rows in the order of their times."},
     {"kinds", py_group_equal_rows, METH_VARARGS,
      "Numbers for the distinct rows of some columns, and the first row of each."},
+    {"outermost_rows", py_outermost_rows, METH_VARARGS, "The first and the last row of the first distinct numbers."},
     {"rows_with", py_rows_with, METH_VARARGS, "The rows that hold one of some numbers."},
     {"pick", py_gather, METH_VARARGS, "Copy some rows of a column into another column."},
     {"grouped", py_sort_by_group, METH_VARARGS, "The rows in the order of their numbers."},

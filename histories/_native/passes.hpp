@@ -38,6 +38,8 @@ public:
         return new_number;
     }
 
+    size_t size() const { return keys_.size(); }
+
 private:
     // Fibonacci hashing with linear probing. An empty slot holds -1.
     int32_t& slot_of(uint64_t key) {
@@ -74,44 +76,95 @@ inline std::vector<PairCount> count_pairs(const int32_t* first, const uint8_t* s
     return counts;
 }
 
-// Splits the row groups in `groups` by one more column. Returns the first row of each new group.
-// For example, the groups [0, 0, 1, 0] and the column [7, 8, 7, 7] give the groups [0, 1, 2, 0].
-template <class Element>
-std::vector<int32_t> split_groups(std::vector<int32_t>& groups, const Element* column) {
-    std::vector<int32_t> first_rows;
-    const auto split = [&](auto number_of) {
-        for (size_t row = 0; row < groups.size(); ++row) {
-            groups[row] = number_of(groups[row], column[row]);
-            if (static_cast<size_t>(groups[row]) == first_rows.size()) first_rows.push_back(static_cast<int32_t>(row));
+// Groups the rows that are equal in several columns. The columns [0, 0, 1, 0] and [7, 8, 7, 7] give [0, 1, 2, 0].
+class RowGroups {
+public:
+    // For each row, a number below `limit_` that is equal within a group.
+    std::vector<int32_t> groups;
+
+    explicit RowGroups(size_t size) : groups(size) {}
+
+    size_t size() const { return groups.size(); }
+
+    // Splits the groups by one more column. Where it fits, the cell becomes the next digit of a mixed-radix number,
+    // which needs no lookup. Otherwise the pairs of group and cell are hashed.
+    template <class Element>
+    void split(const Element* column) {
+        uint32_t least = UINT32_MAX, greatest = 0;
+        for (size_t row = 0; row < size(); ++row) {
+            least = std::min(least, static_cast<uint32_t>(column[row]));
+            greatest = std::max(greatest, static_cast<uint32_t>(column[row]));
         }
+        if (least >= greatest) return;
+        const uint64_t radix = uint64_t{greatest - least} + 1;
+        if (!fits(radix) && limit_ > 1) renumber();
+        if (fits(radix)) {
+            for (size_t row = 0; row < size(); ++row)
+                groups[row] = static_cast<int32_t>(groups[row] * radix + (static_cast<uint32_t>(column[row]) - least));
+            limit_ *= radix;
+        } else {
+            PairNumbering numbering;
+            for (size_t row = 0; row < size(); ++row) groups[row] = numbering.intern(groups[row], column[row]);
+            limit_ = numbering.size();
+        }
+    }
+
+    // Numbers the groups from 0 in the order of their first appearance, and returns the first row of each.
+    std::vector<int32_t> renumber() {
+        std::vector<int32_t> numbers(limit_, -1), first_rows;
+        for (size_t row = 0; row < size(); ++row) {
+            int32_t& number = numbers[static_cast<size_t>(groups[row])];
+            if (number < 0) {
+                number = static_cast<int32_t>(first_rows.size());
+                first_rows.push_back(static_cast<int32_t>(row));
+            }
+            groups[row] = number;
+        }
+        limit_ = first_rows.size();
+        return first_rows;
+    }
+
+private:
+    // Whether the table of `renumber` stays small enough.
+    bool fits(uint64_t radix) const {
+        constexpr uint64_t max_entries_per_row = 8;
+        return limit_ * radix <= std::min<uint64_t>(max_entries_per_row * size(), INT32_MAX);
+    }
+
+    uint64_t limit_ = 1;
+};
+
+// Returns the first and the last row of each of the first `count` distinct numbers, which must not be negative.
+inline std::vector<int32_t> outermost_rows(const int32_t* column, size_t size, size_t count) {
+    std::vector<int32_t> rows;
+    std::vector<uint8_t> is_open;  // for each number, whether only its first row has been found
+    const auto is_open_at = [&](size_t row) {
+        const auto number = static_cast<size_t>(column[row]);
+        return number < is_open.size() && is_open[number];
     };
-    uint64_t value_count = 0, group_count = 0;
-    for (size_t row = 0; row < groups.size(); ++row) {
-        value_count = std::max(value_count, uint64_t{static_cast<uint32_t>(column[row])} + 1);
-        group_count = std::max(group_count, static_cast<uint64_t>(groups[row]) + 1);
+    for (size_t row = 0; row < size && rows.size() < count; ++row) {
+        if (is_open_at(row)) continue;
+        const auto number = static_cast<uint32_t>(column[row]);
+        is_open.resize(std::max(is_open.size(), size_t{number} + 1));
+        is_open[number] = true;
+        rows.push_back(static_cast<int32_t>(row));
     }
-    // Index a table of all (value, group) pairs if it is small enough. Otherwise, hash the pairs.
-    constexpr size_t max_entries_per_row = 8;
-    if (value_count * group_count <= max_entries_per_row * groups.size()) {
-        std::vector<int32_t> numbers(value_count * group_count, -1);
-        split([&](int32_t group, uint32_t cell) {
-            int32_t& number = numbers[cell * group_count + group];
-            if (number < 0) number = static_cast<int32_t>(first_rows.size());
-            return number;
-        });
-    } else {
-        PairNumbering numbering;
-        split([&](int32_t group, int32_t cell) { return numbering.intern(group, cell); });
+    for (size_t row = size, total = 2 * rows.size(); rows.size() < total;) {
+        if (!is_open_at(--row)) continue;
+        is_open[static_cast<size_t>(column[row])] = false;
+        rows.push_back(static_cast<int32_t>(row));
     }
-    return first_rows;
+    return rows;
 }
 
 // Returns the rows for which `wanted[column[row]]` exists and is nonzero.
 template <class Element>
 std::vector<int32_t> rows_with(const Element* column, size_t size, const uint8_t* wanted, size_t wanted_size) {
-    std::vector<int32_t> rows(size);
+    const auto is_wanted = [&](size_t number) { return number < wanted_size && wanted[number]; };
+    size_t row = static_cast<size_t>(std::find_if(column, column + size, is_wanted) - column);  // Often none matches.
+    std::vector<int32_t> rows(size - row);
     size_t count = 0;
-    for (size_t row = 0; row < size && wanted_size; ++row) {  // branchless, because matches are unpredictable
+    for (; row < size; ++row) {  // branchless, because matches are unpredictable
         const auto number = static_cast<size_t>(column[row]);
         // Always store the row, but keep it only on a match. The minimum keeps the lookup in bounds.
         rows[count] = static_cast<int32_t>(row);

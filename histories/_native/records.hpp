@@ -41,7 +41,15 @@ public:
         const auto has_path = [&](const Field& field) { return field.path == path; };
         require(fields.size() < max_fields && std::none_of(fields.begin(), fields.end(), has_path));
         fields.push_back({path, units.count(path) ? units[path] : 0, {}, {}, name});
+        reserve(fields.back());
         return fields.size() - 1;
+    }
+
+    // Makes room for this many records, also in the fields that are added later.
+    void reserve(size_t records) {
+        offsets.reserve(records);
+        lines.reserve(records);
+        for (Field& field : fields) reserve(field);
     }
 
     void add_record(size_t offset, int64_t line, size_t file_size) {
@@ -57,10 +65,9 @@ public:
     // Sets a field of the current record. Timestamps are parsed, and other texts are interned.
     void set(size_t index, Text text, bool is_json) {
         Field& field = next_cell_of(index);
-        if (!field.unit) return field.cells.push_back(text.empty() ? absent : null + texts.intern(text));
-        const Timestamp time = parse_timestamp(text, field.unit, is_json);
-        field.cells.push_back(static_cast<int32_t>(time.type));
-        field.times.push_back(time.nanoseconds);
+        if (field.unit) return set_time(field, parse_timestamp(text, field.unit, is_json));
+        const int32_t cell = text.empty() ? absent : null + texts.intern(text);
+        field.cells.push_back(cell);
     }
 
     void set_object(size_t index) {
@@ -78,14 +85,14 @@ public:
     // Appends the records of a finished chunk, which follows `offset` bytes and `line_count` lines of the file.
     void append(const BasicRecordColumns<TextList>& chunk, size_t offset, int64_t line_count, size_t file_size) {
         const TextIds ids = texts.intern_all(chunk.texts);
+        // Branchless, because nulls are unpredictable. The id of null is 0, so it and the cells below it stay.
+        const auto in_file = [&](int32_t cell) { return std::min(cell, null) + ids[std::max(cell - null, 0)]; };
         for (const auto& source : chunk.fields) {
             Field& field = find_or_add_field(source.path, source.name);
             pad(field, lines.size());
             field.times.insert(field.times.end(), source.times.begin(), source.times.end());
-            auto cell = field.cells.insert(field.cells.end(), source.cells.begin(), source.cells.end());
-            if (field.unit) continue;
-            for (; cell != field.cells.end(); ++cell)
-                if (*cell >= null) *cell = null + ids[*cell - null];
+            const auto cells = field.cells.insert(field.cells.end(), source.cells.begin(), source.cells.end());
+            if (!field.unit) std::transform(cells, field.cells.end(), cells, in_file);
         }
         for (size_t i = 0; i < chunk.lines.size(); ++i)
             add_record(offset + static_cast<size_t>(chunk.offsets[i]), line_count + chunk.lines[i], file_size);
@@ -100,9 +107,17 @@ private:
 
     Field& next_cell_of(size_t index) {
         Field& field = fields[index];
-        require(field.cells.size() < lines.size());  // Otherwise the record has this field twice.
-        pad(field, lines.size() - 1);
+        if (field.cells.size() + 1 != lines.size()) {
+            require(field.cells.size() < lines.size());  // Otherwise the record has this field twice.
+            pad(field, lines.size() - 1);
+        }
         return field;
+    }
+
+    static void set_time(Field& field, const Timestamp& time) {
+        const auto type = static_cast<int32_t>(time.type);
+        field.cells.push_back(type);
+        field.times.push_back(time.nanoseconds);
     }
 
     static void pad(Field& field, size_t size) {
@@ -112,13 +127,9 @@ private:
         }
     }
 
-    void reserve(size_t records) {
-        offsets.reserve(records);
-        lines.reserve(records);
-        for (Field& field : fields) {
-            field.cells.reserve(records);
-            if (field.unit) field.times.reserve(records);
-        }
+    void reserve(Field& field) const {
+        field.cells.reserve(lines.capacity());
+        if (field.unit) field.times.reserve(lines.capacity());
     }
 };
 
@@ -153,25 +164,29 @@ public:
     int64_t newlines() const { return line_ - 1; }
 
 private:
-    // Node 0 is the record, and node n is the field n - 1. Most records have their fields in the same order, so
-    // `first` and `next` remember which nodes followed the last time.
+    // Most records have their fields in the same order, so the scanner remembers which field came next the last time.
+    // Its label is all text between two values, such as `, "key": `.
+    struct Prediction {
+        Text label;
+        int64_t newlines = 0;  // in the label
+        size_t node = 0;
+    };
+
+    // Node 0 is the record, and node n is the field n - 1.
     struct Node {
         Text quoted_name;
-        size_t parent = 0, first = 0, next = 0;
+        size_t parent = 0;
+        bool is_process = false;
+        Prediction first{}, next{};  // its first nested field, and the field after it
     };
 
     void read_object(size_t parent, int depth) {
-        require(depth < RecordColumns::max_depth && consume('{'));
+        require(depth < RecordColumns::max_depth && peek() == '{');
+        ++cursor_;
         bool is_nemesis = false;
-        for (size_t previous = 0; peek() != '}';) {
-            require(!previous || consume(','));
-            // Predict the name from the previous field, or from the parent for a first field. Then update the
-            // prediction.
-            const size_t node = read_name(parent, previous ? nodes_[previous].next : nodes_[parent].first);
-            (previous ? nodes_[previous].next : nodes_[parent].first) = node;
-            previous = node;
-            skip_space();
-            require(consume(':'));
+        for (Prediction* field = &nodes_[parent].first; read_label(*field, parent);) {
+            const size_t node = field->node;
+            field = &nodes_[node].next;
             // The details of a fault get no columns.
             if (is_nemesis && (peek() == '{' || peek() == '[')) {
                 columns_.set_object(node - 1);
@@ -182,29 +197,46 @@ private:
             } else {
                 const Text value = read_value();
                 columns_.set(node - 1, value, /*is_json=*/true);
-                is_nemesis |= value == "\"nemesis\"" && !depth && nodes_[node].quoted_name == "\"process\"";
+                is_nemesis |= nodes_[node].is_process && value == "\"nemesis\"";
             }
-            skip_space();
         }
-        ++cursor_;
     }
 
-    // Consumes a field's name, and returns its node. A new name gets a node and a column.
-    size_t read_name(size_t parent, size_t expected) {
-        const Text rest(cursor_, static_cast<size_t>(end_ - cursor_)), predicted = nodes_[expected].quoted_name;
-        if (expected && rest.substr(0, predicted.size()) == predicted) {
-            cursor_ += predicted.size();
-            return expected;
+    // Advances to the next field's value, and corrects the prediction. Returns false after the object's last field.
+    bool read_label(Prediction& field, size_t parent) {
+        if (!has_label(cursor_, end_, field.label)) return read_unpredicted_label(field, parent);
+        cursor_ += field.label.size();
+        line_ += field.newlines;
+        skip_space();
+        return true;
+    }
+
+    bool read_unpredicted_label(Prediction& field, size_t parent) {
+        const char* const begin = cursor_;
+        const int64_t line = line_;
+        skip_space();
+        if (peek() == '}') {
+            ++cursor_;
+            return false;
         }
-        require(peek() == '"');
-        const Text quoted = read_value();
-        for (size_t node = 1; node < nodes_.size(); ++node)
+        const bool is_first = &field == &nodes_[parent].first;
+        require((is_first || consume(',')) && peek() == '"');
+        const size_t node = node_of(read_value(), parent);
+        skip_space();
+        require(consume(':'));
+        field = {Text(begin, static_cast<size_t>(cursor_ - begin)), line_ - line, node};
+        return true;
+    }
+
+    // A new name gets a node and a column.
+    size_t node_of(Text quoted, size_t parent) {
+        for (size_t node = 1; node < node_count_; ++node)
             if (nodes_[node].parent == parent && nodes_[node].quoted_name == quoted) return node;
         const std::string name(quoted.substr(1, quoted.size() - 2));
         require(name.find('\\') == name.npos);
         columns_.add_field(parent ? columns_.fields[parent - 1].path + "." + name : name, name);
-        nodes_.push_back({quoted, parent});
-        return nodes_.size() - 1;
+        nodes_.at(node_count_) = {quoted, parent, !parent && name == "process"};
+        return node_count_++;
     }
 
     Text read_value() {
@@ -252,7 +284,8 @@ private:
     const char *begin_, *cursor_, *end_;
     int64_t line_ = 1;
     Columns& columns_;
-    std::vector<Node> nodes_{1};
+    std::array<Node, RecordColumns::max_fields + 1> nodes_{};
+    size_t node_count_ = 1;
 };
 
 // The records in a chunk of JSON Lines.
@@ -268,7 +301,9 @@ struct ScannedChunk {
             return;
         }
         require(text[first] == '{');
+        constexpr size_t usual_records = 1000;
         columns.units = units;
+        columns.reserve(usual_records);
         JsonScanner scanner(text, columns);
         scanner.scan([] {});
         newlines = scanner.newlines();
@@ -403,17 +438,34 @@ inline CellType type_of(Text text, bool is_json) {
     return is_regular ? CellType::string : CellType::irregular;
 }
 
-// Appends a cell as JSON. An irregular CSV cell becomes a string, which Python has yet to interpret.
-inline void append_json(std::string& json, Text text, CellType type, bool is_json) {
-    if (is_json || type == CellType::integer || type == CellType::decimal) return void(json += text);
-    json += '"';
-    if (type == CellType::string) json += text;
+// Returns the type of each cell number. Those up to `null` are irregular.
+inline std::vector<CellType> cell_types(const InternTable& texts, bool is_json, const Threads& threads) {
+    constexpr size_t block_size = 1 << 14;
+    std::vector<CellType> types(RecordColumns::null + 1);
+    const auto classify = [&](Task task) {
+        std::vector<CellType> block;
+        const size_t begin = 1 + task.index * block_size, end = std::min(begin + block_size, texts.size());
+        for (size_t id = begin; id < end; ++id) block.push_back(type_of(texts[id], is_json));
+        return block;
+    };
+    run_in_order(texts.size() / block_size + 1, threads, classify,
+                 [&](const std::vector<CellType>& block) { types.insert(types.end(), block.begin(), block.end()); });
+    return types;
+}
+
+// Writes a cell as JSON, by calling `write` for each part. An irregular CSV cell becomes a string, which Python has yet
+// to interpret.
+template <class Write>
+void write_json(Text text, CellType type, bool is_json, Write write) {
+    if (is_json || type == CellType::integer || type == CellType::decimal) return write(text);
+    write("\"");
+    if (type == CellType::string) write(text);
     // CSV doubles its quotes, so the second one is skipped.
     for (size_t at = 0; type == CellType::irregular && at < text.size(); at += text[at] == '"' ? 2 : 1) {
-        if (text[at] == '"' || text[at] == '\\' || text[at] == '\t') json += '\\';
-        json += text[at] == '\t' ? 't' : text[at];
+        if (text[at] == '"' || text[at] == '\\' || text[at] == '\t') write("\\");
+        write(text[at] == '\t' ? "t" : text.substr(at, 1));
     }
-    json += '"';
+    write("\"");
 }
 
 }  // namespace splitbrain

@@ -38,10 +38,32 @@ inline uint64_t match_byte(uint8_t character, uint64_t bytes) {
     return (bytes - in_each_byte) & ~bytes & 0x80 * in_each_byte;
 }
 
-// Digits are 0x30 to 0x39, so adding 6 leaves their high nibble unchanged.
-inline bool are_digits(uint64_t bytes) {
-    const auto high_nibbles_are_3 = [](uint64_t word) { return (word & 0xf0 * in_each_byte) == 0x30 * in_each_byte; };
-    return high_nibbles_are_3(bytes) && high_nibbles_are_3(bytes + 6 * in_each_byte);
+inline bool is_digit(char c) { return c >= '0' && c <= '9'; }
+
+// Zero if all bytes are digits. Otherwise the lowest bit that is set is in the first byte that is not.
+inline uint64_t match_non_digit(uint64_t bytes) {
+    bytes ^= '0' * in_each_byte;  // Digits become 0 to 9, so adding 0x76 sets the high bit of any other byte.
+    return ((bytes + 0x76 * in_each_byte) | bytes) & 0x80 * in_each_byte;
+}
+
+inline bool are_digits(uint64_t bytes) { return !match_non_digit(bytes); }
+
+// Returns the first character that is not a digit, or `end`.
+inline const char* skip_digits(const char* at, const char* end) {
+    for (; end - at >= 8; at += 8)
+        if (const uint64_t matches = match_non_digit(load_eight_bytes(at))) return at + __builtin_ctzll(matches) / 8;
+    while (at < end && is_digit(*at)) ++at;
+    return at;
+}
+
+// Whether the text begins with a predicted label, such as `"key":`. This avoids a call of `memcmp` by comparing four
+// bytes at a time, and is false for a shorter label.
+inline bool has_label(const char* at, const char* end, Text label) {
+    if (label.size() < 4 || static_cast<size_t>(end - at) < label.size()) return false;
+    const auto differ = [&](size_t offset) { return std::memcmp(at + offset, label.data() + offset, 4) != 0; };
+    for (size_t offset = 0; offset + 4 < label.size(); offset += 4)
+        if (differ(offset)) return false;
+    return !differ(label.size() - 4);  // The last four bytes may overlap the previous ones.
 }
 
 // Parses eight digits at once, by combining them into pairs, then groups of four, then one number.
@@ -72,15 +94,9 @@ public:
         return true;
     }
 
-    // Reads the next field only if it begins with `prefix`, a quoted name and a colon. Compares four bytes at a time.
+    // Reads the next field only if it begins with `prefix`, a quoted name and a colon.
     bool next_if(Text prefix, Text& value) {
-        if (done_ || prefix.size() < 4 || static_cast<size_t>(end_ - cursor_) < prefix.size()) return false;
-        const auto differ = [&](size_t offset) {
-            return std::memcmp(cursor_ + offset, prefix.data() + offset, 4) != 0;
-        };
-        for (size_t offset = 0; offset + 4 < prefix.size(); offset += 4)
-            if (differ(offset)) return false;
-        if (differ(prefix.size() - 4)) return false;  // The last four bytes may overlap the previous ones.
+        if (done_ || !has_label(cursor_, end_, prefix)) return false;
         cursor_ += prefix.size();
         finish_field(value);
         return true;
@@ -155,7 +171,8 @@ private:
         const char* begin = cursor_;
         if (peek() == '"') return read_string();
         if (peek() == '[') return read_list();
-        while (end_ - cursor_ >= 8 && are_digits(load_eight_bytes(cursor_))) cursor_ += 8;
+        cursor_ = skip_digits(cursor_, end_);
+        if (cursor_ < end_ && *cursor_ == '.') cursor_ = skip_digits(cursor_ + 1, end_);
         while (cursor_ < end_ && is_atom_char(*cursor_)) ++cursor_;
         require(cursor_ > begin);
         return text_since(begin);

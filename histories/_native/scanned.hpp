@@ -71,14 +71,14 @@ struct OrderedOperations {
     ProcessNumbering processes;  // gives each operation an idle process of its client, or a fresh one
     bool is_order_ambiguous;  // Equal timestamps left the order of some events open.
 
-    explicit OrderedOperations(const Intervals& intervals)
+    OrderedOperations(const Intervals& intervals, const Threads& threads)
         : rows(intervals.size()), call(rows), ret(intervals.size(), never), process(intervals.size()) {
         for (size_t row = 0; row < intervals.size(); ++row) {
             require(intervals.calls[row] != no_time &&
                     (intervals.returns[row] == no_time || intervals.returns[row] >= intervals.calls[row]));
             processes.register_client(intervals.clients[row]);
         }
-        const TimeOrder order(intervals);  // all calls and returns, sorted by time
+        const TimeOrder order(intervals, threads);  // all calls and returns, sorted by time
         is_order_ambiguous = order.is_order_ambiguous;
         std::vector<int32_t> operation_of(intervals.size());
         int32_t position = 0, next_operation = 0;

@@ -30,7 +30,7 @@ public:
     std::vector<TimedEvent> events;
     bool is_order_ambiguous = false;  // Several clients returned and called again at one time.
 
-    explicit TimeOrder(const Operations& operations, const Threads& threads = {1, [] {}}) : operations_(operations) {
+    TimeOrder(const Operations& operations, const Threads& threads) : operations_(operations) {
         events.reserve(2 * operations_.size());
         // Sorting blocks in parallel usually leaves only the events at their borders out of order.
         const size_t blocks = (operations_.size() + rows_per_block - 1) / rows_per_block;

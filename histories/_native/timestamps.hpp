@@ -1,10 +1,7 @@
 // Parses common timestamp formats exactly as formats/parsers/times.py does. For other formats `require` throws.
 #pragma once
 
-#include <cmath>
-#include <cstdlib>
-#include <string>
-
+#include "decimals.hpp"
 #include "rows.hpp"
 
 namespace splitbrain {
@@ -18,40 +15,10 @@ struct Timestamp {
     int64_t nanoseconds;
 };
 
-inline bool is_digit(char c) { return c >= '0' && c <= '9'; }
-
-// Removes the leading digits from the text, and returns them.
-inline Text take_digits(Text& text) {
-    size_t count = 0;
-    while (count + 8 <= text.size() && are_digits(load_eight_bytes(text.data() + count))) count += 8;
-    while (count < text.size() && is_digit(text[count])) ++count;
-    const Text digits = text.substr(0, count);
-    text.remove_prefix(count);
-    return digits;
-}
-
-inline bool take_prefix(Text& text, char wanted) {
-    const bool has_prefix = !text.empty() && text[0] == wanted;
-    text.remove_prefix(has_prefix);
-    return has_prefix;
-}
-
-// The number with these digits appended to `value`. It must fit.
-inline int64_t value_of_digits(Text digits, int64_t value = 0) {
-    for (const char digit : digits) value = 10 * value + (digit - '0');
-    return value;
-}
-
-inline int64_t power_of_ten(size_t exponent) {
-    int64_t power = 1;
-    while (exponent--) power *= 10;
-    return power;
-}
-
 // Consumes a number with exactly `digits` digits, which must be in the range [min, max].
 inline int64_t take_number(Text& text, size_t digits, int64_t min, int64_t max) {
     Text part = text.substr(0, digits);
-    const int64_t value = value_of_digits(take_digits(part));
+    const auto value = static_cast<int64_t>(value_of_digits(take_digits(part)));
     require(text.size() >= digits && part.empty() && value >= min && value <= max);
     text.remove_prefix(digits);
     return value;
@@ -89,7 +56,7 @@ inline Timestamp parse_date(Text text) {
     if (take_prefix(text, '.') || take_prefix(text, ',')) {
         const Text digits = take_digits(text).substr(0, 9);  // nanoseconds
         require(!digits.empty());
-        fraction = value_of_digits(digits) * power_of_ten(9 - digits.size());
+        fraction = static_cast<int64_t>(value_of_digits(digits)) * static_cast<int64_t>(powers_of_ten[9 - digits.size()]);
     }
     if (take_prefix(text, '+'))
         minutes -= take_minutes(text, /*needs_colon=*/false);
@@ -101,58 +68,48 @@ inline Timestamp parse_date(Text text) {
     return {TimeType::date, (60 * minutes + seconds) * 1'000'000'000 + fraction};
 }
 
-// For example, 1.25 or 1e-05.
-inline double parse_decimal(Text text) {
-    Text rest = text;
-    const Text whole = take_digits(rest);
-    const bool has_point = take_prefix(rest, '.');
-    const Text fraction = take_digits(rest);
-    // As in JSON: no leading zero, and digits on both sides of a point.
-    require(!whole.empty() && (whole[0] != '0' || whole.size() == 1) && has_point != fraction.empty());
-    if (rest.empty() && whole.size() + fraction.size() <= 18) {  // 18 digits fit into 64 bits.
-        const int64_t digits = value_of_digits(fraction, value_of_digits(whole));
-        // A double holds integers below 2^53 exactly. If both operands are exact, the quotient is rounded correctly.
-        if (digits < int64_t{1} << 53)
-            return static_cast<double>(digits) / static_cast<double>(power_of_ten(fraction.size()));
-    }
-    require(rest.empty() || rest.substr(0, 2) == "e-" || rest.substr(0, 2) == "e+" || rest.substr(0, 2) == "E-");
-    // `strtod` needs a terminated copy. A longer text is cut off, and then fails the length check.
-    char terminated[40] = {}, *end;
-    text.copy(terminated, sizeof terminated - 1);
-    const double value = std::strtod(terminated, &end);
-    require(static_cast<size_t>(end - terminated) == text.size());
-    return value;
-}
-
-// Parses a numeric timestamp. `unit` is the number of nanoseconds per unit.
-inline Timestamp parse_number(Text text, int64_t unit) {
-    // Recorders write -1 or INT64_MAX for an operation that did not return.
-    if (text == "-1" || text == "9223372036854775807") return {TimeType::never, no_time};
-    Text rest = text;
-    take_digits(rest);
-    if (rest.empty()) {
-        int64_t nanoseconds;
-        require(!__builtin_mul_overflow(parse_integer(text), unit, &nanoseconds));
-        return {nanoseconds ? TimeType::integer : TimeType::zero, nanoseconds};
-    }
-    const double value = parse_decimal(text);
+// Like Python, this converts the whole part and the fraction of the float separately.
+inline Timestamp from_double(double value, int64_t unit) {
     if (value == 0) return {TimeType::zero, 0};
-    require(value * static_cast<double>(unit) < 9e18);  // within 64 bits
-    const auto whole = static_cast<int64_t>(value);
+    if (value == -1) return {TimeType::never, no_time};
+    require(std::abs(value) * static_cast<double>(unit) < 9e18);  // within 64 bits
+    auto whole = static_cast<int64_t>(value);
+    whole -= static_cast<double>(whole) > value;  // A negative time is rounded down too.
     const double fraction = value - static_cast<double>(whole);
     const TimeType type = fraction == 0 ? TimeType::whole_decimal : TimeType::decimal;
     return {type, whole * unit + std::llrint(fraction * static_cast<double>(unit))};
 }
 
+inline Timestamp from_integer(int64_t value, int64_t unit) {
+    // Recorders write -1 or INT64_MAX for an operation that did not return.
+    if (value == -1 || value == INT64_MAX) return {TimeType::never, no_time};
+    int64_t nanoseconds;
+    require(!__builtin_mul_overflow(value, unit, &nanoseconds));
+    return {nanoseconds ? TimeType::integer : TimeType::zero, nanoseconds};
+}
+
+// In a table, 17e8 is an id, and 1.76723E+09 may have been rounded by a spreadsheet.
+inline bool is_number_in_table(Text scientific) {
+    return scientific.find_first_of(".+-") != Text::npos && scientific.find("E+") == Text::npos;
+}
+
+// `unit` is the number of nanoseconds per unit of a number.
 inline Timestamp parse_timestamp(Text text, int64_t unit, bool is_json) {
-    if (text.empty() || text == "null") return {TimeType::missing, no_time};
+    if (is_null_text(text)) return {TimeType::missing, no_time};
     const bool is_quoted = is_json && text[0] == '"';
     if (is_quoted) text = text.substr(1, text.size() - 2);
     // A date begins with YYYY-MM-DD.
     if (text.size() > 10 && text[4] == '-' && text[7] == '-') return parse_date(text);
-    const Timestamp number = parse_number(text, unit);
-    require(!is_quoted || number.type == TimeType::integer);  // Protobuf and JavaScript quote large integers.
-    return number;
+
+    Text magnitude = text;
+    const bool is_negative = take_prefix(magnitude, '-');
+    const Decimal number(magnitude);
+    require(!number.has_exponent() || (is_json ? !is_quoted : is_number_in_table(text)));
+    const Timestamp time = number.is_integer() ? from_integer(parse_integer(text), unit)
+                                               : from_double((is_negative ? -1 : 1) * number.nearest_double(), unit);
+    // Protobuf and JavaScript quote large numbers. In quotes, 0 and -1 are no placeholders.
+    require(!is_quoted || time.nanoseconds > 0);
+    return time;
 }
 
 }  // namespace splitbrain

@@ -2,6 +2,7 @@
 
 from array import array
 from collections.abc import Callable
+from functools import partial
 from random import Random
 
 import pytest
@@ -100,3 +101,16 @@ def test_native_and_python_functions_of_times_agree(bits: int, size: int) -> Non
     native_and_python_result(lambda: column_functions.time_range(starts))
     native_and_python_result(lambda: column_functions.time_differences(ends, starts))
     assert column_functions.sorted_times(starts, ends).tolist() == sorted(starts + ends)
+
+
+@native
+@pytest.mark.parametrize("size", [0, 1, 5, 300])
+def test_groups_and_outermost_rows_for_narrow_and_wide_columns(size: int) -> None:
+    """The ranges decide whether native code combines the columns arithmetically, renumbers them or hashes them."""
+    random = Random(size)
+    for _ in range(40):
+        ranges = random.choices((range(1), range(3), range(70, 99), range(0, 10**6, 9999)), k=random.randint(1, 6))
+        columns = [array("i", random.choices(numbers, k=size)) for numbers in ranges]
+        native_and_python_result(partial(column_functions.group_equal_rows, *columns))
+        native_and_python_result(partial(column_functions.outermost_rows, columns[0], random.choice((0, 2, 50))))
+    assert column_functions.outermost_rows(array("i", [7, 7, 3, 9, 7, 9]), 2) == {0, 2, 4}

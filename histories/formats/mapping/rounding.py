@@ -92,7 +92,8 @@ def rounding_of_samples(
         limit_ns = SECOND if is_coarse else default_limit_ns  # the coarsest resolution that trailing zeros may imply
         unit_ns = UNITS[mapping.units.get(meaning, "ns")]
         resolution_ns = resolution(cells[meaning], unit_ns, limit_ns)
-        if is_coarse and resolution_ns > resolution(cells[meaning], unit_ns, default_limit_ns):
+        exceeds_default = is_coarse and resolution_ns > default_limit_ns
+        if exceeds_default and resolution_ns > resolution(cells[meaning], unit_ns, default_limit_ns):
             coarse_by_zeros.add(meaning)
         resolutions[meaning] = resolution_ns if mapping.fields[meaning][0] in fields else 0
 

@@ -152,7 +152,11 @@ def resolution(times: Collection[Any], unit: int, zeros: int = 1) -> int:
     ms if `zeros` is at least that.
     """
     last_digit_ns = min((_last_digit_ns(_number(time), unit) for time in times), default=1)
-    common_divisor = gcd(*((duration_ns(time, unit) + last_digit_ns // 2) // last_digit_ns for time in times))
+    common_divisor = 0
+    for time in times:
+        common_divisor = gcd(common_divisor, (duration_ns(time, unit) + last_digit_ns // 2) // last_digit_ns)
+        if common_divisor % 10:  # The times share no trailing zero.
+            break
     max_resolution_ns = zeros if common_divisor else min(zeros, unit)  # The divisor is 0 if all times are.
     resolution_ns = last_digit_ns
     while 10 * resolution_ns <= max_resolution_ns and common_divisor % (10 * resolution_ns // last_digit_ns) == 0:

@@ -19,6 +19,8 @@ from typing import Any
 
 from msgspec.structs import replace
 
+from splitbrain.support.threads import reader_threads
+
 from ..._native import _reader
 from ...column_functions import (
     LESS,
@@ -68,25 +70,31 @@ def assembled(mapping: FieldMapping, excerpt: Excerpt, timeline: Timeline, selec
     # (`mapping.invocations`) keeps its line order. Any other file is ordered by time.
     is_in_line_order = mapping.invocations and not timeline.unsorted_rows
     calls, returns = _line_order(scan, timeline) if is_in_line_order else (timeline.invoked, completed)
-    ordered = _reader.order_operations(clients, calls, returns, lines, outcomes, keeps_process)
+    threads = reader_threads(len(scan.data))
+    ordered = _reader.order_operations(clients, calls, returns, lines, outcomes, keeps_process, threads)
     if ordered is None:
         raise NeedsGeneralReaderError("an operation without a start, or a huge client number")
-    call_order, process, call, return_ = map(array, "iqii", ordered[:4])  # The letters are array type codes.
-    splits, coarse, new_process_pairs = ordered[4:]
+    (call_order, process, call, return_), splits, coarse, new_process_pairs = ordered
     del ordered, clients, calls, returns  # Free this memory before the values are decoded.
 
     # 3. Build the columns, with the operations in call order.
-    numbers, values = fill_templates(templates, shapes, scan, timeline)
+    shapes = take_rows(shapes, call_order)
+    rows = [take_rows(column, call_order) for column in timeline.row_columns]
+    numbers, values = fill_templates(templates, shapes, scan, rows[0], rows[-1])
+    invocation_lines = take_rows(lines, call_order)
+    completion_lines = invocation_lines
+    if mapping.invocations:
+        completion_lines = take_rows(timeline.at_completion(scan.lines), call_order)
     columns = Columns(
         process=process,
-        **{name: take_rows(numbers.pop(name), call_order) for name in [*numbers]},
+        **numbers,
         outcome=take_rows(outcomes, call_order),
         call=call,
         return_=return_,
         invoked=take_rows(timeline.invoked, call_order),
         completed=take_rows(completed, call_order),
         values=values,
-        lines=(take_rows(lines, call_order), take_rows(timeline.at_completion(scan.lines), call_order)),
+        lines=(invocation_lines, completion_lines),
     )
 
     # 4. Add faults, warnings and labels. `splits` counts the operations that needed a new process.
@@ -94,7 +102,7 @@ def assembled(mapping: FieldMapping, excerpt: Excerpt, timeline: Timeline, selec
     warnings = [*excerpt.source.warnings, *cells.layout.warnings, *named_splits.warnings()]
     history = History.from_columns(_normalized(columns, cells), faults_in(cells), warnings, coarse=bool(coarse))
     # Whether each output came from a field of its own, rather than from the event's `value`.
-    stated = take_rows(array("B", templates["stated"]), take_rows(shapes, call_order))
+    stated = take_rows(array("B", templates["stated"]), shapes)
     history = with_value_conventions(cells, history, stated).with_source(process_splits=named_splits)
     require(malformed_comparison(mapping, history) is None, "a malformed compare-and-set")
     labels = labels_of(mapping, excerpt, cells.layout, (), ())

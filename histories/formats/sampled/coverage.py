@@ -25,7 +25,7 @@ from ..mapping.rounding import TIMES, evenly_spaced, rounding_of_samples
 from ..parsers.times import is_missing_time
 from ..rows.table import Table
 from ..vocabulary import READ_OPS, WRITE_OPS, is_blank, known_meaning, words
-from .excerpt import Excerpt
+from .excerpt import Excerpt, records_of
 from .scan import CellType, Scan, is_special, require
 from .timeline import Timeline
 
@@ -64,7 +64,7 @@ def require_exact_times(mapping: FieldMapping, excerpt: Excerpt, timeline: Timel
     if mapping.invocations or "rounded" in mapping.fields:  # Event logs are never widened for rounding.
         return
     source = excerpt.scan.excerpt(excerpt.source.path, evenly_spaced(timeline.invocations))
-    table = Table(source, source.as_written())
+    table = Table(source, records_of(source, excerpt.scan))
     fields = {meaning: mapping.fields[meaning][0] for meaning in TIMES[:2]}  # `call` and `return`
     require(table.raw.keys() >= {*fields.values()}, "hardly any operation ends")
     times = {

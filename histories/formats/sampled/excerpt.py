@@ -5,7 +5,7 @@ Inference runs on this table instead of the whole file. The `scan` has all recor
 """
 
 from array import array
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 from ...column_functions import GREATER, compare_columns, group_equal_rows, rows_with, take_rows
 from ..jepsen import history as jepsen
@@ -24,8 +24,7 @@ class Excerpt(Table):
         self.rows = rows
         self.timeline = timeline
         source = scan.excerpt(path, rows)
-        parsed = jepsen.records(source) if scan.is_edn else source.as_written()
-        numbered = [(source.number, record) for record in parsed]
+        numbered = [(source.number, record) for record in records_of(source, scan)]
         self.records: list[Record] = [record for _, record in numbered]
 
         # The general reader must see the same records and fields as the scan.
@@ -72,6 +71,11 @@ class Excerpt(Table):
         ids = [take_rows(column, filled) for column in columns]
         is_unique = any(len(group_equal_rows(*scope)[1]) == len(filled) for scope in (ids[-1:], ids))
         require(is_unique, "a repeated request id")
+
+
+def records_of(source: Records, scan: Scan) -> Iterable[Record]:
+    """Parse a part of the scanned file."""
+    return jepsen.records(source) if scan.is_edn else source.as_written()
 
 
 def _require_no_rewriting(records: list[Record]) -> None:

@@ -34,6 +34,7 @@ ABSENT, OBJECT, NULL = range(3)
 
 _SPECIAL_VALUES: Final = (0, 1, -1, ())
 _MAX_DISTINGUISHED_LENGTH: Final = 6  # Longer lists are categorized as if they had this length.
+_MAX_CATEGORIES: Final = 256  # A category is a byte.
 
 
 class NeedsGeneralReaderError(Exception):
@@ -86,23 +87,13 @@ class Scan:
         )
         if scanned is None:
             raise NeedsGeneralReaderError("a malformed record, or unusual syntax")
-        fields, offsets, lines, spans, types = scanned
+        # `_offsets` are where each record starts in `data`, and where the last ends. `_spans` locate each cell's text.
+        fields, (self._offsets, self.lines, self.types), self._spans = scanned
         self.data = data
         self.delimiter = delimiter
-        self.lines = array("i", lines)
-        self.types = array("B", types)
-        self._offsets = memoryview(offsets).cast("q")  # Where each record starts in `data`, and where the last ends.
-        self._spans = spans  # Where each cell's text is in `data`.
-
-        self.cells: dict[str, array[int]] = {}
-        self.times: dict[str, array[int]] = {}
-        self.extreme_rows: list[int] = []
-        while fields:  # Frees each column as soon as it is copied.
-            name, cells, times, extremes = fields.pop(0)
-            self.cells[name.decode()] = array("i", cells)
-            if times:
-                self.times[name.decode()] = array("q", times)
-                self.extreme_rows += extremes
+        self.cells = {name.decode(): cells for name, (cells, _), _ in fields}
+        self.times = {name.decode(): times for name, (_, times), _ in fields if times}
+        self.extreme_rows = [row for _, (_, times), extremes in fields if times for row in extremes]
         require(self.lines and self.times.keys() == units.keys(), "no records, or a renamed timestamp field")
 
     def __len__(self) -> int:
@@ -181,14 +172,14 @@ class Scan:
         The field mapping treats the cells of one category alike, except as names or statuses. For example, 7 and 8
         share a category, but 0 has its own, because it may mean false. A regular cell's category is its `CellType`.
         """
-        categories = take_rows(array("i", CellType), array("i", self.types))
-
         irregular_cells = rows_with(self.types, {CellType.IRREGULAR})
         keys = map(_category, irregular_cells, self._irregular_values.values())
         number_by_key: dict[object, int] = {int: CellType.INTEGER, float: CellType.DECIMAL, str: CellType.STRING}
         # New categories are numbered from 4, after the members of `CellType`.
         irregular_categories = [number_by_key.setdefault(key, len(number_by_key) + 1) for key in keys]
-        scatter(categories, irregular_cells, array("i", irregular_categories))
+        require(len(number_by_key) < _MAX_CATEGORIES, "too many kinds of values")
+        categories = self.types[:]
+        scatter(categories, irregular_cells, array("B", irregular_categories))
         return categories
 
 

@@ -13,12 +13,12 @@ from array import array
 from collections.abc import Iterable
 from typing import Final
 
-from ...column_functions import distinct, group_equal_rows, rows_with, scatter, sort_into_groups, take_rows
+from ...column_functions import distinct, group_equal_rows, outermost_rows, rows_with, sort_into_groups, take_rows
 from ...field_mapping import FieldMapping
 from ..field_names import candidate_meanings
 from ..inference.events import SAMPLE_RECORDS
 from ..inference.sample import OPERATIONS_PER_KIND, VALUES_PER_FIELD
-from .scan import ABSENT, NULL, OBJECT, Scan, require, row_numbers
+from .scan import ABSENT, NULL, OBJECT, Scan, require
 from .timeline import Timeline
 
 MAX_RECORDS: Final = 5_000
@@ -41,13 +41,12 @@ class Selection:
     def __init__(self, scan: Scan, timeline: Timeline, mapping: FieldMapping) -> None:
         self._scan = scan
         self._timeline = timeline
-        self._all_indices = row_numbers(len(timeline.invoked))
         self.literal_fields = {*mapping.fields["f"], *mapping.fields.get("type", ())}
-        record_shapes = self._record_shapes()
-        columns = [timeline.at_invocation(record_shapes)]
-        if mapping.invocations:  # Completions are separate records.
-            columns.append(take_rows(record_shapes, timeline.completions))
-        self.shapes, self.examples = group_equal_rows(*columns)
+        self.shapes, self.examples = self._record_shapes()
+        if not timeline.are_all_records:
+            self.shapes, self.examples = group_equal_rows(
+                *(take_rows(self.shapes, rows) for rows in timeline.row_columns)
+            )
         self.indices = {*self.examples}
 
         # Add the operations that inference would examine in the whole file.
@@ -86,15 +85,15 @@ class Selection:
         _, first_of_each_value = group_equal_rows(*(take_rows(column, indices) for column in columns))
         self.indices.update(take_rows(indices, first_of_each_value))
 
-    def _record_shapes(self) -> "array[int]":
-        """Number each record's shape. Literal fields are compared by value, and others by category, such as integer."""
+    def _record_shapes(self) -> "tuple[array[int], array[int]]":
+        """Group the records by shape. Literal fields are compared by value, and others by category, such as integer."""
         scan = self._scan
         compared_by_cell = self.literal_fields | scan.times.keys()  # A time's cell holds only its type.
         columns = (
             cells if name in compared_by_cell else take_rows(scan.categories, cells)
             for name, cells in scan.cells.items()
         )
-        return group_equal_rows(*columns)[0]
+        return group_equal_rows(*columns)
 
     def _layout_rows(self) -> list[int]:
         """The first records, the extreme times, and each value of the fields that may hold names or remarks."""
@@ -111,7 +110,7 @@ class Selection:
 
     def _add_rows(self, rows: Iterable[int]) -> None:
         """Add the operations to which these records belong."""
-        for column in (self._timeline.invocations, self._timeline.completions):
+        for column in self._timeline.row_columns:
             self.indices.update(rows_with(column, {*rows}))
 
     def _add_first_of_each_name(self, mapping: FieldMapping) -> None:
@@ -129,9 +128,6 @@ class Selection:
         nested = scan.nested_fields(field)
         if nested and distinct(scan.cells[field]) <= {ABSENT, OBJECT, NULL}:
             nested = []  # Inference samples objects as values only if the field also has other values.
-        columns = (self._timeline.at_completion(scan.cells[name]) for name in (field, *nested))
-        value_groups, first_uses = group_equal_rows(*columns)
-        last_uses = first_uses[:]
-        scatter(last_uses, value_groups, self._all_indices)  # Later occurrences overwrite earlier ones.
-        count = VALUES_PER_FIELD + _SPARE_VALUES
-        self.indices.update(first_uses[:count], last_uses[:count])
+        columns = [self._timeline.at_completion(scan.cells[name]) for name in (field, *nested)]
+        values = group_equal_rows(*columns)[0] if nested else columns[0]
+        self.indices.update(outermost_rows(values, VALUES_PER_FIELD + _SPARE_VALUES))

@@ -76,10 +76,14 @@ def templates_of(
 
 
 def fill_templates(
-    templates: Mapping[str, Sequence[Any]], shapes: "array[int]", scan: Scan, timeline: Timeline
+    templates: Mapping[str, Sequence[Any]],
+    shapes: "array[int]",
+    scan: Scan,
+    invocations: "array[int]",
+    completions: "array[int]",
 ) -> "tuple[dict[str, array[int]], list[Value]]":
-    """Return the `VALUE_COLUMNS` of all operations, and the value table that they index."""
-    filler = _Filler(scan, timeline, shapes)
+    """Return the `VALUE_COLUMNS` of the operations with these shapes and rows, and the value table that they index."""
+    filler = _Filler(scan, shapes, invocations, completions)
     columns = {name: filler.column(templates[name]) for name in VALUE_COLUMNS}
     # Only the cells in use are decoded, and not those of fields such as request ids.
     is_used = array("B", [0]) * len(filler.values)
@@ -98,9 +102,10 @@ def fill_templates(
 class _Filler:
     """Fills templates with cell numbers. Constants and tuples get new numbers, after the scan's numbers."""
 
-    def __init__(self, scan: Scan, timeline: Timeline, shapes: "array[int]") -> None:
+    def __init__(self, scan: Scan, shapes: "array[int]", invocations: "array[int]", completions: "array[int]") -> None:
         self._scan = scan
-        self._timeline = timeline
+        self._invocations = invocations
+        self._completions = completions
         self._shapes = shapes
         self.values: list[Value] = [None] * len(scan.types)
         self._numbers: dict[Any, int] = {None: ABSENT}
@@ -122,7 +127,7 @@ class _Filler:
         """Fill the template for these operations, and return cell numbers. Each distinct tuple is built once."""
         if isinstance(template, _Placeholder):
             is_completion = isinstance(template, _CompletionPlaceholder)
-            rows = self._timeline.completions if is_completion else self._timeline.invocations
+            rows = self._completions if is_completion else self._invocations
             require(template in self._scan.cells.keys() - self._scan.times.keys(), "a timestamp with another use")
             return take_rows(self._scan.cells[template], take_rows(rows, indices))
         combination, first = group_equal_rows(

@@ -54,11 +54,23 @@ class Timeline(Struct, frozen=True):
     unsorted_rows: Sequence[int] = ()
     """Two events whose lines are not in time order, if there are any."""
 
+    @property
+    def row_columns(self) -> "tuple[array[int], ...]":
+        """The invocations, and the completions if they are separate records."""
+        return (self.invocations,) if self.completions is self.invocations else (self.invocations, self.completions)
+
+    @property
+    def are_all_records(self) -> bool:
+        """Whether the operations are exactly the file's records."""
+        return self.completions is self.invocations and not self.other_rows
+
     def at_invocation(self, column: "array[int]") -> "array[int]":
-        """Convert a column of records to a column of operations, by taking each invocation's cell."""
-        return take_rows(column, self.invocations)
+        """Convert a column of records to a column of operations. It may be the same array, so do not modify it."""
+        return column if self.are_all_records else take_rows(column, self.invocations)
 
     def at_completion(self, column: "array[int]", missing: int = ABSENT) -> "array[int]":
+        if self.are_all_records:
+            return column
         cells = take_rows(column, self.completions)
         scatter(cells, self.incomplete, missing)
         return cells
@@ -100,12 +112,13 @@ def _operation_timeline(scan: Scan, mapping: FieldMapping, is_operation: "array[
     calls = mapping.fields.get("call", ())
     ends = mapping.fields.get("return", ())
     require(len(calls) == len(ends) == 1, "no single fields for the start and the end")
-    rows = rows_with(is_operation, {True})
-    invoked = take_rows(scan.times[calls[0]], rows)
-    completed = take_rows(scan.times[ends[0]], rows)
-    for index in rows_with(take_rows(scan.cells[ends[0]], rows), {TimeType.ZERO}):
-        completed[index] = NO_TIME if invoked[index] > 0 else 0  # An end of 0 after a later start means no end.
-    return Timeline(rows, rows, invoked, completed, array("i"), rows_with(is_operation, {False}))
+    rows, other_rows = rows_with(is_operation, {True}), rows_with(is_operation, {False})
+    columns = scan.times[calls[0]], scan.times[ends[0]], scan.cells[ends[0]]
+    invoked, completed, end_types = (take_rows(column, rows) if other_rows else column for column in columns)
+    if zero_ends := rows_with(end_types, {TimeType.ZERO}):  # An end of 0 after a later start means no end.
+        completed = completed[:]
+        scatter(completed, zero_ends, array("q", [NO_TIME if invoked[index] > 0 else 0 for index in zero_ends]))
+    return Timeline(rows, rows, invoked, completed, array("i"), other_rows)
 
 
 def _event_timeline(
@@ -127,9 +140,8 @@ def _event_timeline(
     pairs = _reader.pair_events(_owners(scan, fields.get("id") or fields["client"], rows), is_invocation, sort_keys)
     if pairs is None:
         raise NeedsGeneralReaderError("events that do not pair")
-    raw_calls, raw_ends, is_sorted, has_abandoned = pairs
-    call_events = array("i", raw_calls)  # Each operation's invocation and completion, as indices into `rows`.
-    end_events = array("i", raw_ends)
+    # Each operation's invocation and completion, as indices into `rows`.
+    (call_events, end_events), is_sorted, has_abandoned = pairs
     require(not has_abandoned or format != "events", "a process has several operations open")
 
     # A missing completion is -1. Point it at the invocation instead, and give it no end time.
