@@ -5,6 +5,7 @@
     python benchmarks/checking/checker.py --only formats       # other JSON and CSV formats, against `paired`
     python benchmarks/checking/checker.py --only stale-replica # five values, with timeouts and a bug
     python benchmarks/checking/checker.py --only scaling       # time per operation, up to ten million
+    python benchmarks/checking/checker.py --only 'decimal times'  # the manual's format, against integer times
     python benchmarks/checking/checker.py --only ordinary --peer './porcupine {file}'
     python benchmarks/checking/checker.py --only five --peer 'java -jar checker.jar {file}' --peer-format jepsen
 
@@ -13,8 +14,9 @@ threads in the best round. Memory is the peak of the process, including the inte
 generated from seeds. porcupine-py is the pure Python port of Porcupine.
 
 The time of a `--peer` includes its startup and parsing. For a fair comparison, `--only process` times the whole
-`splitbrain check` command, on six seeds each. So does `--only ordinary`, whose peer must read the `paired` format and
-exit with 0 for valid and 1 for invalid. It prints wall time, CPU time and memory as a Markdown table.
+`splitbrain check` command, on six seeds each. So does `--only ordinary`, whose peer must read the `paired` format,
+also with times in decimal seconds, and exit with 0 for valid and 1 for invalid. It prints wall time, CPU time and
+memory as a Markdown table.
 """
 
 import os

@@ -2,8 +2,8 @@
 #pragma once
 
 #include <array>
-#include <cmath>
 #include <cstdlib>
+#include <optional>
 #include <string>
 
 #include "scan.hpp"
@@ -32,16 +32,45 @@ inline uint64_t value_of_digits(Text digits, uint64_t value = 0) {
     return value;
 }
 
-template <class Number, size_t count>
-constexpr std::array<Number, count> powers_of(Number base) {
-    std::array<Number, count> powers{1};
-    for (size_t exponent = 1; exponent < count; ++exponent) powers[exponent] = base * powers[exponent - 1];
+// All powers of ten that a double holds exactly.
+constexpr auto powers_of_ten = [] {
+    std::array<double, 23> powers{1};
+    for (size_t exponent = 1; exponent < powers.size(); ++exponent) powers[exponent] = 10 * powers[exponent - 1];
     return powers;
-}
+}();
 
-// All powers that their type holds exactly.
-constexpr auto powers_of_ten = powers_of<double, 23>(10);
-constexpr auto powers_of_five = powers_of<uint64_t, 28>(5);
+#ifdef __SIZEOF_INT128__
+// 10^-n is about `mantissa * power_of_two`. The mantissa has 64 significant bits, and is too small by at most 1.
+struct Reciprocal {
+    uint64_t mantissa;
+    double power_of_two;
+};
+
+constexpr auto reciprocals = [] {
+    std::array<Reciprocal, 28> table{};
+    uint64_t power_of_five = 1;
+    for (size_t n = 0; n < table.size(); ++n, power_of_five *= 5) {
+        const int shift = 127 - __builtin_clzll(power_of_five);
+        table[n] = {static_cast<uint64_t>(((static_cast<unsigned __int128>(1) << shift) - 1) / power_of_five), 1};
+        for (size_t halvings = n + static_cast<size_t>(shift); halvings; --halvings) table[n].power_of_two /= 2;
+    }
+    return table;
+}();
+
+// Returns the double nearest to `digits / 10^scale`, for digits that a double cannot hold, as in `time.time()`. Returns
+// nothing if the quotient is too close to a tie. See Lemire, "Number Parsing at a Gigabyte per Second".
+inline std::optional<double> nearest_quotient(uint64_t digits, uint64_t scale) {
+    if (!digits || scale >= reciprocals.size()) return std::nullopt;
+    const int shift = __builtin_clzll(digits);
+    const auto product = static_cast<unsigned __int128>(digits << shift) * reciprocals[scale].mantissa;
+    const auto low_bound = static_cast<uint64_t>(product >> 65);  // The exact quotient is less than 2 above it.
+    const auto rounded = static_cast<double>(low_bound);
+    if (rounded != static_cast<double>(low_bound + 2)) return std::nullopt;
+    return rounded * (0x1p65 * reciprocals[scale].power_of_two) / static_cast<double>(uint64_t{1} << shift);
+}
+#else
+inline std::optional<double> nearest_quotient(uint64_t, uint64_t) { return std::nullopt; }
+#endif
 
 // A number without a sign, in JSON's syntax: 12, 1.25, 1e-05 or 1.7E9.
 class Decimal {
@@ -67,20 +96,12 @@ public:
         const auto scale = static_cast<uint64_t>(static_cast<int64_t>(fraction_.size()) - exponent_);
         if (count <= max_digits || (whole_[0] == '0' && without_leading_zeros(fraction_).size() <= max_digits)) {
             const uint64_t digits = value_of_digits(fraction_, value_of_digits(whole_));
-            if (!digits) return 0;
             // If both operands are exact, the quotient is rounded correctly.
             if (digits < uint64_t{1} << 53 && scale < powers_of_ten.size())
                 return static_cast<double>(digits) / powers_of_ten[scale];
-#ifdef __SIZEOF_INT128__
-            if (scale < powers_of_five.size()) return nearest_quotient(digits, static_cast<int>(scale));
-#endif
+            if (const auto quotient = nearest_quotient(digits, scale)) return *quotient;
         }
-        // `strtod` is several times slower, and stops early in a locale with a decimal comma.
-        const std::string terminated(text_);
-        char* end;
-        const double value = std::strtod(terminated.c_str(), &end);
-        require(!*end);
-        return value;
+        return parse_slowly(text_);
     }
 
 private:
@@ -93,18 +114,13 @@ private:
         return digits;
     }
 
-#ifdef __SIZEOF_INT128__
-    // For digits that a double cannot hold, as in Python's `time.time()`. Divides by 5^scale and then by 2^scale.
-    static double nearest_quotient(uint64_t digits, int scale) {
-        const uint64_t divisor = powers_of_five[scale];
-        const int shift = __builtin_clzll(digits) + 63 - __builtin_clzll(divisor);  // for a quotient of 63 or 64 bits
-        const auto dividend = static_cast<unsigned __int128>(digits) << shift;
-        const auto quotient = static_cast<uint64_t>(dividend / divisor);
-        // The conversion rounds to 53 bits. The lowest bit tells it about a remainder, which decides a tie.
-        const bool has_remainder = static_cast<unsigned __int128>(quotient) * divisor != dividend;
-        return std::ldexp(static_cast<double>(quotient | has_remainder), -shift - scale);
+    [[gnu::noinline]] static double parse_slowly(Text text) {
+        const std::string terminated(text);
+        char* end;
+        const double value = std::strtod(terminated.c_str(), &end);
+        require(!*end);  // It stops early in a locale with a decimal comma.
+        return value;
     }
-#endif
 
     Text text_, whole_, fraction_;
     int64_t exponent_ = 0;

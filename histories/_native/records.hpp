@@ -180,7 +180,8 @@ private:
         Prediction first{}, next{};  // its first nested field, and the field after it
     };
 
-    void read_object(size_t parent, int depth) {
+    // Inlining all steps but the rare ones saves a tenth of the scan.
+    [[gnu::flatten]] void read_object(size_t parent, int depth) {
         require(depth < RecordColumns::max_depth && peek() == '{');
         ++cursor_;
         bool is_nemesis = false;
@@ -211,7 +212,7 @@ private:
         return true;
     }
 
-    bool read_unpredicted_label(Prediction& field, size_t parent) {
+    [[gnu::noinline]] bool read_unpredicted_label(Prediction& field, size_t parent) {
         const char* const begin = cursor_;
         const int64_t line = line_;
         skip_space();

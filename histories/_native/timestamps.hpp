@@ -1,6 +1,8 @@
 // Parses common timestamp formats exactly as formats/parsers/times.py does. For other formats `require` throws.
 #pragma once
 
+#include <cmath>
+
 #include "decimals.hpp"
 #include "rows.hpp"
 
@@ -45,7 +47,7 @@ inline int64_t take_minutes(Text& text, bool needs_colon) {
 }
 
 // For example, 2024-05-31T12:30:00.25+02:00.
-inline Timestamp parse_date(Text text) {
+[[gnu::noinline]] inline Timestamp parse_date(Text text) {
     if (text == "0001-01-01T00:00:00Z") return {TimeType::never, no_time};  // Go's zero time
     int64_t minutes = 24 * 60 * take_days(text);
     require(take_prefix(text, 'T') || take_prefix(text, ' '));

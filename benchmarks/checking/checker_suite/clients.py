@@ -9,6 +9,8 @@ from typing import Any, Final, TypeAlias
 
 import msgspec
 
+from .notations import seconds
+
 WRONG_AT: Final = 0.98
 UNWRITTEN: Final = 999_999_999
 
@@ -18,7 +20,7 @@ class Load:
     """The parameters of a history. `kind` is a key of OBJECTS, and half of the operations are reads.
 
     Unique values start at `first`. With `wrong`, one read near the end returns an impossible result (not for
-    `set`).
+    `set`). With `in_seconds`, `write` converts the times from integer nanoseconds to decimal seconds.
     """
 
     kind: str
@@ -27,11 +29,13 @@ class Load:
     clients: int = 10
     first: int = 1
     wrong: bool = False
+    in_seconds: bool = False
 
 
 def write(load: Load, seed: int, path: Path) -> None:
+    layout = seconds if load.in_seconds else iter
     with path.open("wb") as file:
-        file.writelines(msgspec.json.encode(record) + b"\n" for record in records(load, Random(seed)))
+        file.writelines(msgspec.json.encode(record) + b"\n" for record in layout(records(load, Random(seed))))
 
 
 def records(load: Load, random: Random) -> Iterator[dict[str, Any]]:

@@ -51,6 +51,10 @@ def _invalid(title: str, valid: Load, wall_limit: float) -> Target:
     return Target(title, replace(valid, wrong=True), None, valid, wall_limit=wall_limit)
 
 
+def _in_seconds(title: str, in_nanoseconds: Load) -> Target:
+    return Target(title, replace(in_nanoseconds, in_seconds=True), 1.2, in_nanoseconds, wall_limit=1.2)
+
+
 _UNIQUE: Final = Load("unique", LONG_OPERATIONS, keys=1_000)
 _LOADS: Final = {
     "unique": replace(_UNIQUE, operations=100_000),
@@ -66,6 +70,8 @@ TARGETS: Final = (
     _invalid("kv, 1,000 keys, invalid, 100k", _LOADS["kv"], 1.4),
     Target("kv, 1,000 keys, 1M", _LONG_KV, 1, wall_limit=0.6),
     _invalid("kv, 1,000 keys, invalid, 1M", _LONG_KV, 1.2),
+    _in_seconds("kv, decimal times, 1M", _LONG_KV),
+    _in_seconds("kv, decimal times, invalid, 1M", replace(_LONG_KV, wrong=True)),
     Target("cas, 5 values, 1,000 keys, 100k", _LOADS["cas"], 1),
     _invalid("cas, 5 values, 1,000 keys, invalid, 100k", _LOADS["cas"], 1.4),
     Target("unique values, 1,000 keys, 1M", _UNIQUE, 0.5),
@@ -138,6 +144,7 @@ def _result(target: Target, clock: str, limit: float, ours: float, other: float)
     if isinstance(target.against, Load):
         figure = (ours / target.load.operations) / (other / target.against.operations)
         unit = "x the valid check" if target.load.wrong else "x per operation"
+        unit = "x integer times" if target.load.in_seconds else unit
     elif target.against == "seconds":
         figure, unit = ours, "s"
     else:

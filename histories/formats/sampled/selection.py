@@ -115,10 +115,9 @@ class Selection:
 
     def _add_first_of_each_name(self, mapping: FieldMapping) -> None:
         """Add the first `OPERATIONS_PER_KIND` operations with each name."""
-        names, first = group_equal_rows(
-            *(self._timeline.at_invocation(self._scan.cells[field]) for field in mapping.fields["f"])
-        )
-        indices, ends = sort_into_groups(names, len(first))
+        rows = take_rows(self._timeline.invocations, self.examples)  # Each shape has only one name.
+        names, first = group_equal_rows(*(take_rows(self._scan.cells[field], rows) for field in mapping.fields["f"]))
+        indices, ends = sort_into_groups(take_rows(names, self.shapes), len(first))
         for begin, end in zip((0, *ends), ends, strict=False):
             self.indices.update(indices[begin : min(end, begin + OPERATIONS_PER_KIND)])
 
