@@ -137,22 +137,23 @@ private:
 // Returns the first and the last row of each of the first `count` distinct numbers, which must not be negative.
 inline std::vector<int32_t> outermost_rows(const int32_t* column, size_t size, size_t count) {
     std::vector<int32_t> rows;
-    std::vector<uint8_t> is_open;  // for each number, whether only its first row has been found
+    // For each number, whether only its first row has been found. The last entry stands for all greater numbers.
+    std::vector<uint8_t> is_open(1);
     const auto is_open_at = [&](size_t row) {
-        const auto number = static_cast<size_t>(column[row]);
-        return number < is_open.size() && is_open[number];
+        return is_open[std::min(static_cast<size_t>(static_cast<uint32_t>(column[row])), is_open.size() - 1)];
     };
     for (size_t row = 0; row < size && rows.size() < count; ++row) {
         if (is_open_at(row)) continue;
-        const auto number = static_cast<uint32_t>(column[row]);
-        is_open.resize(std::max(is_open.size(), size_t{number} + 1));
+        const size_t number = static_cast<uint32_t>(column[row]);
+        is_open.resize(std::max(is_open.size(), number + 2));
         is_open[number] = true;
         rows.push_back(static_cast<int32_t>(row));
     }
-    for (size_t row = size, total = 2 * rows.size(); rows.size() < total;) {
+    for (size_t row = size, open = rows.size(); open;) {
         if (!is_open_at(--row)) continue;
-        is_open[static_cast<size_t>(column[row])] = false;
+        is_open[static_cast<uint32_t>(column[row])] = false;
         rows.push_back(static_cast<int32_t>(row));
+        --open;
     }
     return rows;
 }

@@ -54,10 +54,7 @@ public:
 
     void add_record(size_t offset, int64_t line, size_t file_size) {
         require(line < max_rows && lines.size() < max_rows);
-        // Estimate the number of records from a sample, with a 10% margin.
-        constexpr size_t sample = 1000, min_record_bytes = 16;
-        if (lines.size() == sample)
-            reserve(std::min(file_size / min_record_bytes, file_size / offset * (sample * 11 / 10)));
+        if (lines.size() == sample_records) reserve_for_file(offset, file_size);
         offsets.push_back(static_cast<int64_t>(offset));
         lines.push_back(static_cast<int32_t>(line));
     }
@@ -94,11 +91,27 @@ public:
             const auto cells = field.cells.insert(field.cells.end(), source.cells.begin(), source.cells.end());
             if (!field.unit) std::transform(cells, field.cells.end(), cells, in_file);
         }
-        for (size_t i = 0; i < chunk.lines.size(); ++i)
-            add_record(offset + static_cast<size_t>(chunk.offsets[i]), line_count + chunk.lines[i], file_size);
+        const size_t count = chunk.lines.size(), previous = lines.size();
+        require(!count || (line_count + chunk.lines.back() < max_rows && previous + count < max_rows));
+        offsets.resize(previous + count);
+        lines.resize(previous + count);
+        for (size_t i = 0; i < count; ++i) {
+            offsets[previous + i] = static_cast<int64_t>(offset) + chunk.offsets[i];
+            lines[previous + i] = static_cast<int32_t>(line_count + chunk.lines[i]);
+        }
+        if (previous < sample_records && lines.size() >= sample_records)
+            reserve_for_file(static_cast<size_t>(offsets[sample_records - 1]), file_size);
     }
 
 private:
+    static constexpr size_t sample_records = 1000;
+
+    // Estimates the number of records from the size of the sample, with a 10% margin.
+    void reserve_for_file(size_t sample_size, size_t file_size) {
+        constexpr size_t min_record_bytes = 16;
+        reserve(std::min(file_size / min_record_bytes, file_size * (sample_records * 11 / 10) / sample_size));
+    }
+
     Field& find_or_add_field(const std::string& path, const std::string& name) {
         for (Field& field : fields)
             if (field.path == path && field.name == name) return field;

@@ -70,6 +70,7 @@ TARGETS: Final = (
     _invalid("kv, 1,000 keys, invalid, 100k", _LOADS["kv"], 1.4),
     Target("kv, 1,000 keys, 1M", _LONG_KV, 1, wall_limit=0.6),
     _invalid("kv, 1,000 keys, invalid, 1M", _LONG_KV, 1.2),
+    Target("kv, decimal times, 100k", replace(_LOADS["kv"], in_seconds=True), None),
     _in_seconds("kv, decimal times, 1M", _LONG_KV),
     _in_seconds("kv, decimal times, invalid, 1M", replace(_LONG_KV, wrong=True)),
     Target("cas, 5 values, 1,000 keys, 100k", _LOADS["cas"], 1),

@@ -151,7 +151,7 @@ def resolution(times: Collection[Any], unit: int, zeros: int = 1) -> int:
     coarsest resolution, in nanoseconds, to infer from such zeros. So 1200 ms and 3400 ms give 1 ms by default, and 100
     ms if `zeros` is at least that.
     """
-    last_digit_ns = min((_last_digit_ns(_number(time), unit) for time in times), default=1)
+    last_digit_ns = _finest_digit_ns(times, unit)
     common_divisor = 0
     for time in times:
         common_divisor = gcd(common_divisor, (duration_ns(time, unit) + last_digit_ns // 2) // last_digit_ns)
@@ -162,6 +162,15 @@ def resolution(times: Collection[Any], unit: int, zeros: int = 1) -> int:
     while 10 * resolution_ns <= max_resolution_ns and common_divisor % (10 * resolution_ns // last_digit_ns) == 0:
         resolution_ns *= 10
     return resolution_ns
+
+
+def _finest_digit_ns(times: Collection[Any], unit: int) -> int:
+    digits_ns = []
+    for time in times:
+        digits_ns.append(_last_digit_ns(_number(time), unit))
+        if digits_ns[-1] == 1:  # No digit can be finer.
+            break
+    return min(digits_ns, default=1)
 
 
 def _last_digit_ns(time: Any, unit: int) -> int:

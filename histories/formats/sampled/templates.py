@@ -84,7 +84,8 @@ def fill_templates(
 ) -> "tuple[dict[str, array[int]], list[Value]]":
     """Return the `VALUE_COLUMNS` of the operations with these shapes and rows, and the value table that they index."""
     filler = _Filler(scan, shapes, invocations, completions)
-    columns = {name: filler.column(templates[name]) for name in VALUE_COLUMNS}
+    filled = [name for name in VALUE_COLUMNS if any(template is not None for template in templates[name])]
+    columns = {name: filler.column(templates[name]) for name in filled}
     # Only the cells in use are decoded, and not those of fields such as request ids.
     is_used = array("B", [0]) * len(filler.values)
     is_used[ABSENT] = True  # The value table must begin with None.
@@ -96,7 +97,8 @@ def fill_templates(
     scanned = bisect_left(used, len(scan.types))
     values = scan.values(used[:scanned])
     values += map(filler.values.__getitem__, used[scanned:])
-    return {name: take_rows(renumbered, columns.pop(name)) for name in VALUE_COLUMNS}, values
+    nulls = {name: array("i", [0]) * len(shapes) for name in VALUE_COLUMNS if name not in filled}
+    return nulls | {name: take_rows(renumbered, columns.pop(name)) for name in filled}, values
 
 
 class _Filler:
@@ -112,6 +114,8 @@ class _Filler:
 
     def column(self, templates: Sequence[Any]) -> "array[int]":
         """Return each operation's cell number, given one template per shape."""
+        if isinstance(templates[0], _Placeholder) and len({*map(repr, templates)}) == 1:
+            return take_rows(*self._source(templates[0]))
         constants = [None if [*_placeholders_in(template)] else to_value(template) for template in templates]
         column = take_rows(intern_values(constants, self.values, self._numbers), self._shapes)
         shapes_by_template = defaultdict(set)
@@ -126,15 +130,19 @@ class _Filler:
     def _cells(self, template: Any, indices: "array[int]") -> "array[int]":
         """Fill the template for these operations, and return cell numbers. Each distinct tuple is built once."""
         if isinstance(template, _Placeholder):
-            is_completion = isinstance(template, _CompletionPlaceholder)
-            rows = self._completions if is_completion else self._invocations
-            require(template in self._scan.cells.keys() - self._scan.times.keys(), "a timestamp with another use")
-            return take_rows(self._scan.cells[template], take_rows(rows, indices))
+            cells, rows = self._source(template)
+            return take_rows(cells, take_rows(rows, indices))
         combination, first = group_equal_rows(
             *(self._cells(placeholder, indices) for placeholder in _placeholders_in(template))
         )
         tuples = [*self._instances(template, take_rows(indices, first))]
         return take_rows(intern_values(tuples, self.values, self._numbers), combination)
+
+    def _source(self, placeholder: _Placeholder) -> "tuple[array[int], array[int]]":
+        """Return the cells of the placeholder's field, and each operation's row in them."""
+        require(placeholder in self._scan.cells.keys() - self._scan.times.keys(), "a timestamp with another use")
+        is_completion = isinstance(placeholder, _CompletionPlaceholder)
+        return self._scan.cells[placeholder], self._completions if is_completion else self._invocations
 
     def _instances(self, template: Any, indices: "array[int]") -> Iterable[Any]:
         """Like `_cells`, but return decoded values."""
