@@ -58,7 +58,8 @@ inline int64_t take_minutes(Text& text, bool needs_colon) {
     if (take_prefix(text, '.') || take_prefix(text, ',')) {
         const Text digits = take_digits(text).substr(0, 9);  // nanoseconds
         require(!digits.empty());
-        fraction = static_cast<int64_t>(value_of_digits(digits)) * static_cast<int64_t>(powers_of_ten[9 - digits.size()]);
+        const auto digit_ns = static_cast<uint64_t>(powers_of_ten[9 - digits.size()]);
+        fraction = static_cast<int64_t>(value_of_digits(digits) * digit_ns);
     }
     if (take_prefix(text, '+'))
         minutes -= take_minutes(text, /*needs_colon=*/false);

@@ -115,6 +115,25 @@ def test_ordinary_files_are_read_natively(layout: Callable, options: Options, sm
             assert is_read_alike(data, options)
 
 
+def before_zero(layout: Callable) -> Callable:
+    """The same layout, with a clock that reaches zero during the history."""
+    return lambda operations: layout(
+        op | {"call": op["call"] - 10**7, "return": op["return"] - 10**7} for op in operations
+    )
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("layout", [notations.seconds, notations.own_names, notations.events, jepsen_events])
+def test_negative_times_with_late_irregular_records(layout: Callable, small_samples: None, share: float) -> None:
+    count, taken = round(200 * share), 0
+    for seed in range(count):
+        random = Random(seed)
+        rows = generated(before_zero(layout), random.choice(("kv", "cas", "unique")), seed=seed)
+        mutate_late_record(random, rows)
+        taken += is_read_alike(random.choice((*SYNTAXES, notations.edn_lines))(rows))
+    assert taken > count / 5
+
+
 def test_options_and_indented_json(small_samples: None) -> None:
     data = json.dumps(generated(with_faults, "cas"), indent=2).encode()
     assert is_read_alike(data, parse("client=thread+node,call=start:us,return=end:us,none=seq", "failed=info"))
