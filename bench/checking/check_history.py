@@ -258,9 +258,9 @@ class _Check(Struct, frozen=True):
         alternatives = client_alternatives(fields, lambda option: next(self.results(reread(option))))
         if not alternatives:
             return None
-        if confirms_guess(fields[0], alternatives):
+        if confirms_guess(fields, alternatives):
             return self.results(reread(field_option("client", fields[0])))
-        reason = f"No two operations have the same `{fields[0]}`. It depends on which field is the client:"
+        reason = f"Most operations have a `{fields[0]}` of their own. It depends on which field is the client:"
         return [replace(self.unknown_result(history, history.reading, reason), alternatives=tuple(alternatives))]
 
     def _is_misread(self, interpretation: History, default: History) -> bool:

@@ -7,14 +7,16 @@ The file does not say whether that client kept its session. So a level that depe
 processes violate it, and holds only if it also holds after `rejoin_sessions`. Otherwise it is unknown.
 """
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Callable
 from itertools import count
+from operator import countOf
 from typing import Final
 
 from msgspec.structs import replace
 
 from splitbrain.histories.columns import OUTCOMES
+from splitbrain.histories.formats.field_names import names_sessions
 from splitbrain.histories.history import History
 from splitbrain.support.advice import spelled
 
@@ -39,28 +41,31 @@ def missing_clients_reason(history: History) -> str:
     if anonymous := history.labels.anonymous:
         problem = "1 operation has no client" if anonymous == 1 else f"{anonymous:,} operations have no client"
     elif fields := doubtful_client_fields(history):
-        problem = f"no two operations have the same `{fields[0]}`"
+        problem = f"most operations have a `{fields[0]}` of their own"
     else:
         return ""
     return f"{problem}, so the sessions are unknown: pass {spelled('fields', 'client=NAME')}"
 
 
 def doubtful_client_fields(history: History) -> tuple[str, ...]:
-    """Return the file's `possible_clients` if no guessed client has two operations, so that no session is tested.
+    """Return the file's `possible_clients` if the guessed one may number requests, so that no session is tested.
 
-    Failed operations do not count, because the attempts of one transaction may share its id.
+    A few setup transactions may share such a number, so beside a rival it is enough that most operations have their
+    own. Failed operations do not count, because the attempts of one transaction may share its id.
     """
-    if history.reading is None or not history.reading.possible_clients:
+    fields = history.reading.possible_clients if history.reading else ()
+    if not fields:
+        return ()
+    processes, outcomes, failed = history.columns.process, history.columns.outcome, OUTCOMES.index("fail")
+    total = len(outcomes) - outcomes.count(failed)
+    if total < 2 or 2 * len({*processes}) <= total:  # This is much faster than counting.
         return ()
     client_of = dict(history.labels.clients)
-    clients = set()
-    for process, outcome in zip(history.columns.process, history.columns.outcome, strict=True):
-        if OUTCOMES[outcome] != "fail":
-            client = client_of.get(process, process)
-            if client in clients:
-                return ()
-            clients.add(client)
-    return history.reading.possible_clients if len(clients) > 1 else ()
+    counted = (process for process, outcome in zip(processes, outcomes, strict=True) if outcome != failed)
+    unique = countOf(Counter(client_of.get(process, process) for process in counted).values(), 1)
+    may_repeat = len(fields) > 1 and not names_sessions(fields[0])
+    is_doubtful = 2 * unique > total if may_repeat else unique == total
+    return fields if is_doubtful else ()
 
 
 def is_split(history: History) -> bool:

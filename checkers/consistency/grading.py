@@ -44,7 +44,7 @@ MAX_PRECEDENCE_CELLS: Final = 50_000
 MAX_EXPLAINED_VIOLATIONS: Final = 2
 """The maximum number of session violations that `lines` explains."""
 
-_DOUBTFUL_CLIENTS: Final = "no guessed client has two operations"
+_DOUBTFUL_CLIENTS: Final = "most operations have a guessed client of their own"
 
 
 @dataclass(frozen=True)

@@ -185,6 +185,11 @@ def names_transaction(field: str) -> bool:
     return not _TRANSACTIONS.isdisjoint(parts_of(field))
 
 
+def names_sessions(client: str) -> bool:
+    """Whether the name of a client field leaves nothing to guess, unlike `pid` or `worker`."""
+    return stem(client).startswith(("client", "process", "session"))
+
+
 def may_number_requests(client: str) -> bool:
     """Whether a client field may only number requests: `tid` is a thread or a transaction, and `id` may be anything."""
     field = client.rpartition("+")[2]  # In `host+thread`, the last part tells the clients apart.

@@ -26,7 +26,7 @@ from .step_objects import EVENTS, json_records
 
 _PLUME: Final = re.compile(r"([rw])\((-?\d{1,40}), ?(-?\d{1,40}), ?(\d{1,18}), ?(-?\d{1,40})\)")
 _AWDIT: Final = re.compile(r"([rw]) +(\d{1,40}) +(\d{1,40})")
-_NO_TIMES: Final = "the file has no invocation times, so real time orders only the transactions within each session"
+_NO_TIMES: Final = "the file has no invocation times, so transactions are ordered only within each session"
 
 ListedTransaction: TypeAlias = tuple[int, Outcome, Any]
 """A transaction as these files list it: its session, its outcome and its steps."""

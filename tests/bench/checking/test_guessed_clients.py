@@ -78,10 +78,18 @@ def test_the_ignored_field_is_offered(check, records, level, unique, session):
     assert f"--fields client={session}" in result.stdout
 
 
-def test_a_unique_tid_alone_is_no_session():
-    records = [{name: value for name, value in each.items() if name != "sid"} for each in operations("tid", "sid")]
+@pytest.mark.parametrize("unique", ["tid", "pid", "worker"])
+def test_a_unique_guessed_field_alone_is_no_session(unique):
+    records = [{name: value for name, value in each.items() if name != "sid"} for each in operations(unique, "sid")]
     assert splitbrain.check(records, level="sequential").grade == "unknown"
-    assert splitbrain.check(records, level="sequential", fields="client=tid")
+    assert splitbrain.check(records, level="sequential", fields=f"client={unique}")
+
+
+def test_setup_transactions_may_share_an_id(check):
+    setup = [{"tid": 0, "conn": 0, "start": n, "end": n + 1, "ops": [["w", key, 1]]} for n, key in ((1, "a"), (3, "b"))]
+    result = check(setup + transactions("tid", "conn"), "--level strong-session-serializable")
+    assert result.exit_code == 2
+    assert "--fields client=conn" in result.stdout
 
 
 def test_a_retried_transaction_is_no_session(check):
