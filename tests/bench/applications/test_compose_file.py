@@ -250,9 +250,7 @@ def test_a_run_depends_on_programs_that_share_a_name(project: Path) -> None:
 
 def test_only_the_simulator_starts_the_services(project: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     write(project, {"compose.yaml": "services: {app: {build: ., command: x}}", **DRIVER})
-    monkeypatch.setattr(
-        "splitbrain.systems.running.description.system_of", lambda name, _rules: f"the cluster of {name}"
-    )
+    monkeypatch.setattr("splitbrain.systems.running.description.system_of", lambda name, _: f"the cluster of {name}")
     assert catalogue.system("compose.yaml") == "the cluster of compose.yaml"
     assert repr(Test("compose.yaml", world="simulated", seed=1)) == (
         "Test(system='compose.yaml', workload='tests', seed=1, mode='simulated')"
