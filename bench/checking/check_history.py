@@ -258,7 +258,7 @@ class _Check(Struct, frozen=True):
         alternatives = client_alternatives(fields, lambda option: next(self.results(reread(option))))
         if not alternatives:
             return None
-        if confirms_guess(fields, alternatives):
+        if confirms_guess(fields[0], alternatives):
             return self.results(reread(field_option("client", fields[0])))
         reason = f"Most operations have a `{fields[0]}` of their own. It depends on which field is the client:"
         return [replace(self.unknown_result(history, history.reading, reason), alternatives=tuple(alternatives))]

@@ -25,7 +25,6 @@ def client_alternatives(fields: tuple[str, ...], check_with: Callable[[Options],
     return alternatives
 
 
-def confirms_guess(fields: tuple[str, ...], alternatives: list[Alternative]) -> bool:
-    """Return whether the guessed field is named like a client, and other choices make the file valid too."""
-    guess, *rivals = fields
-    return bool(rivals) and not may_number_requests(guess) and all(each.grade == "valid" for each in alternatives)
+def confirms_guess(field: str, alternatives: list[Alternative]) -> bool:
+    """Return whether the guessed field is named like a client, and the file is valid with every other choice too."""
+    return not may_number_requests(field) and all(each.grade == "valid" for each in alternatives)

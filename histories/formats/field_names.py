@@ -191,9 +191,12 @@ def names_sessions(client: str) -> bool:
 
 
 def may_number_requests(client: str) -> bool:
-    """Whether a client field may only number requests: `tid` is a thread or a transaction, and `id` may be anything."""
+    """Whether a client field may only number requests.
+
+    `tid` is a thread or a transaction, a script has a new `pid` for each command, and `id` may be anything.
+    """
     field = client.rpartition("+")[2]  # In `host+thread`, the last part tells the clients apart.
-    return stem(field) == "tid" or "client" not in candidate_meanings(field)
+    return stem(field) in ("tid", "pid") or "client" not in candidate_meanings(field)
 
 
 def fields_suggesting(meaning: str, fields: Iterable[str]) -> list[str]:

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from ..field_names import STANDARD_NAMES, candidate_meanings, names_sessions, stem
+from ..field_names import STANDARD_NAMES, candidate_meanings, may_number_requests, stem
 from .builder import MappingBuilder
 
 
@@ -22,4 +22,4 @@ def possible_clients(builder: MappingBuilder, values_of: Callable[[str], Sequenc
         return (1 if may_be_constant else 2) <= len({*values}) < len(values)
 
     rivals = [*filter(may_be_client, builder.fields_for("none", "remark"))]
-    return (client, *rivals) if rivals or not names_sessions(client) else ()
+    return (client, *rivals) if rivals or may_number_requests(client) else ()

@@ -78,7 +78,7 @@ def test_the_ignored_field_is_offered(check, records, level, unique, session):
     assert f"--fields client={session}" in result.stdout
 
 
-@pytest.mark.parametrize("unique", ["tid", "pid", "worker"])
+@pytest.mark.parametrize("unique", ["tid", "pid"])
 def test_a_unique_guessed_field_alone_is_no_session(unique):
     records = [{name: value for name, value in each.items() if name != "sid"} for each in operations(unique, "sid")]
     assert splitbrain.check(records, level="sequential").grade == "unknown"
