@@ -513,8 +513,9 @@ PyObject* cells_as_json(PyObject*, PyObject* arguments) {
                 const auto [offset, length] = spans.data()[cell];
                 if (i) write(",");
                 const Text text = length ? data.substr(offset, length) : "null";
-                if (!is_edn || !length) {
-                    write_json(text, types.data()[cell], is_json, write);
+                const CellType type = types.data()[cell];
+                if (!is_edn || !length || type != CellType::irregular) {  // A regular EDN cell is JSON too.
+                    write_json(text, type, is_json, write);
                 } else {
                     std::string json;
                     write(EdnToJson::append(text, json) ? Text(json) : "null");  // Python parses the other forms.

@@ -125,13 +125,22 @@ def before_zero(layout: Callable) -> Callable:
 @pytest.mark.slow
 @pytest.mark.parametrize("layout", [notations.seconds, notations.own_names, notations.events, jepsen_events])
 def test_negative_times_with_late_irregular_records(layout: Callable, small_samples: None, share: float) -> None:
-    count, taken = round(200 * share), 0
-    for seed in range(count):
+    def is_taken(layout: Callable, seed: int) -> bool:
         random = Random(seed)
-        rows = generated(before_zero(layout), random.choice(("kv", "cas", "unique")), seed=seed)
+        rows = generated(layout, random.choice(("kv", "cas", "unique")), seed=seed)
         mutate_late_record(random, rows)
-        taken += is_read_alike(random.choice((*SYNTAXES, notations.edn_lines))(rows))
-    assert taken > count / 5
+        return is_read_alike(random.choice((*SYNTAXES, notations.edn_lines))(rows))
+
+    seeds = range(round(200 * share))
+    taken = sum(is_taken(before_zero(layout), seed) for seed in seeds)
+    assert taken >= sum(is_taken(layout, seed) for seed in seeds) > 0
+
+
+@pytest.mark.parametrize("number", [10**18, 2**63 - 1, 10**19, -(10**18)])
+def test_a_long_integer_in_edn_keeps_its_value(number: int, small_samples: None) -> None:
+    rows = generated(notations.own_names, "unique")
+    next(row for row in reversed(rows) if row["result"] is not None)["result"] = number
+    assert is_read_alike(notations.edn_lines(rows))
 
 
 def test_options_and_indented_json(small_samples: None) -> None:
