@@ -26,6 +26,7 @@ class AdminOperation(FaultType):
     primitive = Primitive.ADMIN
     groups = (SWARM,)
     optional_fields = ("type",)
+    interrupts_server = True
 
     def first_planner_for(self, model: FaultModel) -> int:
         return 9 if model.foreign else 1

@@ -95,6 +95,8 @@ class PowerFailure(Termination):
     name = "power"
     summary = "one, some or all servers lose power and their unsynced writes (external programs only)"
     count_labels = ("node lost power", "nodes lost power")
+    start_label = "power failure"
+    predicate = "lost power"
     primitive = Primitive.FILES
     required_fields = ("delay",)
     optional_fields = ("rate",)

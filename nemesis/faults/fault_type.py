@@ -86,11 +86,21 @@ class FaultType(ABC):
     waits_for_all_servers = False
     """Whether its trigger counts events only while all servers serve."""
 
+    # Its text in reports. The defaults are derived from `name`.
+    start_label = ""
+    """Replaces `name` in the trace event that starts it, as in `power failure n1`."""
+    end_label = ""
+    """What its end does to the servers that it stopped, as in `restart n1`. The default is `end of NAME`."""
+    predicate = ""
+    """What happened to a target, as in "n1 lost power". The default is "was hit by NAME"."""
+
     # Properties for reports and verdicts. family.py lists the types that have each of them.
     disturbs = True
     """Whether it hinders the system. Otherwise it only tests a stronger guarantee."""
     blocks_node = False
     """Whether a node cannot act or cannot be reached, so that later events depend on the fault's end."""
+    interrupts_server = False
+    """Whether a trace lists it after simultaneous events. Otherwise it precedes them, because it may affect them."""
     kills = False
     """Whether its targets lose their memory."""
     is_permanent = False

@@ -101,6 +101,7 @@ class Partition(LinkFault):
     name = "partition"
     summary = "links between nodes drop all messages, in one or both directions"
     count_labels = ("message dropped", "messages dropped")
+    predicate = "was isolated"
     primitive = Primitive.CUTS
     groups = (SWARM,)
     optional_fields = ("outage", "reject")

@@ -11,6 +11,7 @@ from .stops import Termination
 
 
 class GracefulRestart(Termination):
+    predicate = "was shut down"
     has_separate_limit = True
 
     def is_busy(self, unit: Unit, run: Injection) -> bool:
@@ -57,6 +58,7 @@ class MembershipChange(Termination):
     name = "members"
     summary = "a server is removed from the cluster and later re-added without its data (external programs only)"
     count_labels = ("member removed and added", "members removed and added")
+    end_label = ""  # The server joins as a new member, which is no restart.
     primitive = Primitive.MEMBERS
     has_separate_limit = True
 

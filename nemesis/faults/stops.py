@@ -44,7 +44,7 @@ class Stop(FaultType):
     """Stops servers until the fault ends. In its methods, `model=None` means that there are no limits."""
 
     primitive = Primitive.SERVERS
-    blocks_node = True
+    blocks_node = interrupts_server = True
     fallbacks: Sequence["Stop"] = ()
     """The weaker types to try if the fault model does not allow this one, strongest first."""
     interrupts_shutdowns = False
@@ -160,6 +160,8 @@ class Pause(Stop):
     name = "pause"
     summary = "servers are paused, then resume and handle their queued messages"
     count_labels = ("node paused", "nodes paused")
+    end_label = "resume"
+    predicate = "was paused"
     groups = (SWARM,)
     optional_fields = ("outage",)
     extra_events = ("served",)
@@ -195,6 +197,8 @@ class Pause(Stop):
 class Termination(Stop):
     """Ends a server's processes. It counts against `Tolerance.kill`, unless the type has a separate limit."""
 
+    end_label = "restart"
+    predicate = "was killed"
     kills = True
     withholds_messages = True
     has_separate_limit = False

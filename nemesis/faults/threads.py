@@ -16,7 +16,7 @@ class ThreadSuspension(FaultType):
     summary = "one thread is suspended at a lock or call while the others keep running (simulated programs only)"
     count_labels = ("thread suspended", "threads suspended")
     primitive = Primitive.TRACER
-    blocks_node = True
+    blocks_node = interrupts_server = True
 
     def is_tolerated(self, tolerance: Tolerance, model: FaultModel) -> bool:
         return model.traced and server_count(tolerance.pause) > 0

@@ -6,18 +6,13 @@ Quorum churn works in steps. Each step counts packets, then removes a server and
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
+from splitbrain.nemesis.family import fault_predicate
 from splitbrain.nemesis.scene import DepartureFault, Ending
 
 from ..formatting.text import pluralize
 
 MAX_REPORTED_CHANGES: Final = 6
 """A longer sequence is not reported, because most of its steps are unrelated to the failure."""
-
-_DEPARTURE_PHRASES: Final[dict[DepartureFault, str]] = {
-    "partition": "was isolated",
-    "kill": "was killed",
-    "pause": "was paused",
-}
 
 
 class QuorumChange(NamedTuple):
@@ -35,7 +30,7 @@ class QuorumChange(NamedTuple):
     @property
     def description(self) -> str:
         """For example: after 5 more packets, n2 was isolated, n3 returned, n1 restarted."""
-        parts = [self._when(), f"{self.leaver} {_DEPARTURE_PHRASES[self.departure]}"]
+        parts = [self._when(), f"{self.leaver} {fault_predicate(self.departure)}"]
         if self.returner:
             parts.append(f"{self.returner} returned")
         if servers := " and ".join(self.restarted):

@@ -13,6 +13,7 @@ from typing import Final
 
 from msgspec import Struct
 
+from splitbrain.nemesis.family import fault_predicate
 from splitbrain.nemesis.fault import Effect
 
 from ..formatting.text import pluralize
@@ -122,10 +123,9 @@ def describe_locations(effects: Iterable[Effect], others: Sequence[Effect] = ())
         if effect.family == "stall":
             parts.append(stall_sentence(effect, others))  # `others` may have a kill during the suspension.
         elif (point := effect.place) is not None:
-            verb = "lost power" if effect.family == "power" else "was killed"
             subject = f"{point.server}, along with the other servers," if len(effect.targets) > 1 else point.server
             phase = " during its recovery," if point.in_recovery else ""
             if point.in_upgrade:
                 phase = " just after its upgrade,"
-            parts.append(f"{subject} {verb}{phase} {point.words}")
+            parts.append(f"{subject} {fault_predicate(effect.family)}{phase} {point.words}")
     return "; then ".join(parts)

@@ -7,7 +7,7 @@ if the fault never ended.
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from splitbrain.nemesis.family import KILLS
+from splitbrain.nemesis.family import KILLS, fault_predicate
 from splitbrain.nemesis.fault import Effect
 from splitbrain.nemesis.search_tuning import KILL_DELAY_NS
 from splitbrain.support.units import MILLISECOND, SECOND
@@ -23,7 +23,7 @@ def stall_sentence(stall: Effect, effects: Sequence[Effect] = ()) -> str:
     start = stall.started or 0
     length = "" if stall.stopped is None else f" for {max(1, round((stall.stopped - start) / MILLISECOND)):,} ms"
     kill = next(kills_during(stall, effects), None)
-    ending = kill and f"; then {server} {'lost power' if kill.family == 'power' else 'was killed'}"
+    ending = kill and f"; then {server} {fault_predicate(kill.family)}"
     return f"a thread of {server} was suspended{length} {stall.place.words}{ending or ''}"
 
 

@@ -76,7 +76,7 @@ class Context:
         return [id for id, ref in self._timeline.others.items() if ref.stage in stages]
 
     def _faults(self) -> list[int]:
-        return self._ids("network fault", "disk stall", "server fault", "fault end")
+        return self._ids("fault", "disk stall", "interruption", "fault end")
 
     def _nearest(self, ids: Sequence[int], limit: int) -> Iterator[int]:
         return islice(_outwards_from(ids, self._focus, before=3), limit)

@@ -15,7 +15,7 @@ from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple
 
 from splitbrain.histories.history import History
-from splitbrain.nemesis.family import KILLS, OPERATIONS, STOPS
+from splitbrain.nemesis.family import FAMILIES, INTERRUPTING, OPERATIONS, STOPS
 from splitbrain.nemesis.fault import NO_TARGET, Effect, FaultLocation
 from splitbrain.nemesis.loss import Loss
 
@@ -55,9 +55,7 @@ class InjectedFault(Span):
 
     @property
     def ref(self) -> Ref:
-        return Ref(
-            self.start, "server fault" if self.family in (*STOPS, *OPERATIONS, "stall") else "network fault", self
-        )
+        return Ref(self.start, "interruption" if self.family in INTERRUPTING else "fault", self)
 
 
 class FaultEnd(NamedTuple):
@@ -114,8 +112,8 @@ def fault_ends(faults: Sequence[InjectedFault]) -> dict[InjectedFault, list[Ref]
 
 
 def start_event(fault: InjectedFault) -> Event:
-    family = "power failure" if fault.family == "power" else fault.family
-    text = fault_text(family, fault.detail or " ".join(fault.targets))
+    fault_type = FAMILIES.get(fault.family)  # An imported history has its own names.
+    text = fault_text((fault_type and fault_type.start_label) or fault.family, fault.detail or " ".join(fault.targets))
     if fault.family == "stall":
         location = fault.location.words.partition(";")[0] if fault.location else ""  # The rest is about later events.
         text = f"thread suspended {location}".strip()
@@ -130,8 +128,8 @@ def end_event(end: FaultEnd, time: int) -> Event:
     fault, servers = end
     if fault.family == "stall":
         text = f"end of suspension after {duration(time - fault.start)}"
-    elif servers and fault.family != "members":  # A membership change is not shown as a restart.
-        text = f"{'restart' if fault.family in KILLS else 'resume'} {' '.join(servers)}"
+    elif servers and (label := FAMILIES[fault.family].end_label):
+        text = f"{label} {' '.join(servers)}"
     else:
         text = f"end of {fault_text(fault.family, fault.detail or ' '.join(fault.targets))}"
     return _event(fault, time, text, servers or fault.targets, {}, is_end=True)

@@ -15,7 +15,7 @@ Stage = Literal[
     "deliver",
     "disconnect",
     "complete",
-    "network fault",
+    "fault",
     "disk stall",
     "invoke",
     "send",
@@ -24,7 +24,7 @@ Stage = Literal[
     "log",
     "report",
     "role",
-    "server fault",
+    "interruption",
     "other",
 ]
 """Simultaneous events sort in this order. Ties are common: data that is sent before a sync leaves when the sync starts,
