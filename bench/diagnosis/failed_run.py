@@ -69,6 +69,7 @@ class FailedRun:
             is_scripted=bool(run.summary.changes),
             messages=self._messages,
             execution=execution or Execution(),
+            exchanges=run.summary.exchanges,
         )
         return trace_of_programs(
             timeline,

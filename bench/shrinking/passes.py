@@ -22,6 +22,7 @@ from typing import Final, TypeAlias, TypeVar
 from msgspec.structs import replace
 
 from splitbrain.errors import SplitbrainError
+from splitbrain.histories.formats.vocabulary import WRITE_OPS
 from splitbrain.histories.operation import Value
 from splitbrain.nemesis.fault import Fault, Trigger
 from splitbrain.support.units import MILLISECOND
@@ -32,10 +33,15 @@ from ..definition.test import Test
 from ..runner.preparation import resolve
 from ..runner.prepared_run import deploy
 from ..runtimes.nodes.host import messages_of
+from ..runtimes.registry import runtime_kind_for
 
 T = TypeVar("T")
 Candidates: TypeAlias = Generator[Test, bool, None]
 Reduction: TypeAlias = Callable[[Test], Candidates]
+
+FIRST_SEARCHED_VALUE: Final = 101
+"""The smallest value to write to an external program. Its report searches messages and files for the value's bytes,
+and a smaller number would be mistaken for a term, an index or a length."""
 
 
 def earlier_end(test: Test, precision: int = MILLISECOND) -> Candidates:
@@ -130,12 +136,14 @@ def fewer_pauses(test: Test) -> Candidates:
 
 
 def simpler_values(test: Test) -> Candidates:
-    """Replace positive integers with 1, 2, 3, …, preserving equality and order. An `$ID` stays large."""
+    """Replace positive integers with consecutive ones, preserving equality and order. An `$ID` stays large."""
     # Its inputs are the `$ID`s of test programs, which must not look like a count, port or status.
     if test.workload == TESTS:
         return
     numbers = sorted({number for request in test.requests for number in _numbers(request.input) if number > 0})
-    small = dict(zip(numbers, count(1), strict=False))
+    writes_values = any(request.f in WRITE_OPS for request in test.requests)
+    is_searched = writes_values and runtime_kind_for(test).uses_tracer
+    small = dict(zip(numbers, count(FIRST_SEARCHED_VALUE if is_searched else 1), strict=False))
     yield replace(
         test, requests=tuple(changed(request, input=_with_numbers(request.input, small)) for request in test.requests)
     )

@@ -295,7 +295,10 @@ def add_losses(effect: Effect, losses: Sequence[Loss]) -> None:
     """Record the files that have lost unsynced changes. The detail names three, torn ones first."""
     if not losses:
         return
-    named = sorted(losses, key=lambda loss: not loss.is_torn)[:3]
-    more = f" and {len(losses) - 3} more" if len(losses) > 3 else ""
-    effect.detail += f" (unsynced changes of {', '.join(map(str, named))}{more} lost)"
+    distinct = [loss for loss in losses if not loss.is_source_of_rename] or losses
+    first, *others = sorted(distinct, key=lambda loss: not loss.is_torn)[:3]
+    # Replicas often lose the same directory change, which is named once.
+    others = [structs.replace(loss, what="") if loss.undone and loss.what == first.what else loss for loss in others]
+    more = f" and {len(distinct) - 3} more" if len(distinct) > 3 else ""
+    effect.detail += f" (unsynced changes of {', '.join(map(str, (first, *others)))}{more} lost)"
     effect.losses += tuple(losses)

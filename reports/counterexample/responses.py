@@ -11,13 +11,22 @@ from splitbrain.systems.stores.responses import Response, quoted
 
 
 def response_lines(exchanges: Sequence[Exchange]) -> Iterator[str]:
-    """Yield a heading, and a row such as `'GET /x'  → 404 ''  (missing)` for each exchange. Nothing without any."""
+    """Yield a heading, and a row such as `n1 'GET /x' → 404 '' (missing)` for each exchange. Nothing without any."""
     if not exchanges:
         return
     yield "Raw responses:"
-    width = max(len(quoted(exchange.request)) for exchange in exchanges)
-    for exchange in exchanges:
-        yield f"  {quoted(exchange.request):{width}} → {response_text(exchange)} ({exchange.meaning})"
+    requests = [f"{exchange.server} {quoted(exchange.request)}".lstrip() for exchange in exchanges]
+    width = max(map(len, requests))
+    for request, exchange in zip(requests, exchanges, strict=True):
+        yield f"  {request:{width}} → {response_text(exchange)} ({exchange.meaning})"
+
+
+def without_routine_rejections(exchanges: Sequence[Exchange]) -> list[Exchange]:
+    """Omit each `not_leader` response after which the operation went on. Its row in the key events names the server."""
+    last = {exchange.operation: exchange for exchange in exchanges}
+    return [
+        exchange for exchange in exchanges if exchange.meaning != "not_leader" or exchange is last[exchange.operation]
+    ]
 
 
 def response_text(exchange: Exchange) -> str:

@@ -141,8 +141,8 @@ def _event_cells(event: Event, context: RowContext) -> Cells:
         label = f"{file_text(file)}:" if file.data else file_text(file)
         return Cells(nodes, label, payload=truncate_text(file.data, MAX_PAYLOAD_CHARS), note=event.text)
     if event.kind == "role":
-        source = " (inferred)" if event.is_inferred else " (polled)"
-        return Cells(nodes, "role", note=role_change(event) + (source if event.approximate_time else ""))
+        source = "(inferred)" if event.is_inferred else "(polled)" if event.approximate_time else ""
+        return Cells(nodes, "role", note=f"{role_change(event)} {source}".strip())
     if event.kind == "complete" and event.server and CLIENT_ERROR in event.details:
         # A server's rejection. Its error is not part of `text`, which redacted reports include.
         return Cells(nodes, event.text, payload=f"({event.details[CLIENT_ERROR]})")

@@ -232,7 +232,7 @@ class Event(_Record, frozen=True, kw_only=True):
     approximate_time: bool = False
     """Whether the time comes from polling or from a log's timestamp."""
     is_inferred: bool = False
-    """Whether a role comes from the server's responses to writes, instead of its own report."""
+    """Whether a role comes from the server's responses, instead of its own report."""
     position: int | None = None
     """The event's line in `messages.jsonl`, counted from 0."""
     key: KeyEventReason | None = None  # Set for a *key event*, one of the few that explain the failure.

@@ -19,7 +19,7 @@ class RoleSpan(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
     start: int
     end: int
     is_inferred: bool = False
-    """Whether the server's responses to writes showed the role instead."""
+    """Whether the server's responses showed the role instead."""
 
 
 class LogLine(msgspec.Struct, frozen=True, gc=False):

@@ -124,12 +124,13 @@ def key_event_lines(record: "RunRecord", width: int) -> Iterator[Line]:
         yield from raw_response_lines(record)
 
 
-def raw_response_lines(record: "RunRecord") -> Iterator[Line]:
+def raw_response_lines(record: "RunRecord", *, is_brief: bool = False) -> Iterator[Line]:
     """Yield a declared store's raw requests and responses for the counterexample's operations."""
     if record.responses:
-        from ..counterexample.responses import response_lines
+        from ..counterexample.responses import response_lines, without_routine_rejections
 
-        yield from map(Line, response_lines(record.responses))
+        exchanges = without_routine_rejections(record.responses) if is_brief else record.responses
+        yield from map(Line, response_lines(exchanges))
 
 
 def event_lines(record: "RunRecord") -> Iterator[Line]:

@@ -1,5 +1,6 @@
 """Builds the trace of a failed run that used external programs, an application, or real time."""
 
+import dataclasses
 from typing import Final, NamedTuple
 
 from msgspec.structs import replace
@@ -15,6 +16,7 @@ from .external.builder import Highlights, TraceBuilder
 from .external.key_events import failure_events, stuck_request
 from .external.observed import ExternalTimeline
 from .external.repeated_messages import repeated_messages
+from .external.undone_changes import UndoneChange, suspect_change
 from .external.write_messages import WriteMessages
 from .external.written_values import CutLinks, WrittenValues
 from .summarize import summarize_trace
@@ -50,13 +52,21 @@ def _highlights(
 ) -> tuple[Highlights, tuple[ValueFlow, ...]]:
     """Select the key events. For an invalid result, also trace its values through messages and files."""
     source = observed.failure and observed.failure.source
-    if isinstance(source, Finding) and (source.is_check or is_application):
-        return check_highlights(observed, source) or Highlights(list(failure_events(observed))), ()
-    if stuck := stuck_request(observed):
-        return _liveness_highlights(observed, stuck), ()
     culprit = observed.run.culprit
-    if culprit is None or not observed.traffic.transfers:
-        return Highlights(list(failure_events(observed))), ()
+    if isinstance(source, Finding) and (source.is_check or is_application):
+        highlights = check_highlights(observed, source) or Highlights(list(failure_events(observed)))
+    elif stuck := stuck_request(observed):
+        highlights = _liveness_highlights(observed, stuck)
+    elif culprit is None or not observed.traffic.transfers:
+        highlights = Highlights(list(failure_events(observed)))
+    else:
+        return _value_highlights(observed, culprit, links)
+    return _with_undone_change(highlights, suspect_change(observed)), ()
+
+
+def _value_highlights(
+    observed: ExternalTimeline, culprit: Operation, links: CutLinks
+) -> tuple[Highlights, tuple[ValueFlow, ...]]:
     values = WrittenValues(observed, culprit, links)
     selected = failure_events(observed, set(values.blocking_faults()))
     # Where each payload contains a value, so that a shortened payload still shows it.
@@ -69,7 +79,14 @@ def _highlights(
         offsets=offsets,
         notes=messages.notes,
     )
-    return highlights, tuple(trail for trail, _ in values.followed)
+    return _with_undone_change(highlights, values.undone_change()), tuple(trail for trail, _ in values.followed)
+
+
+def _with_undone_change(highlights: Highlights, undone: UndoneChange | None) -> Highlights:
+    if undone is None:
+        return highlights
+    selected = [*highlights.selected, *undone.selected()]
+    return dataclasses.replace(highlights, selected=selected, fields=[undone.field, *highlights.fields])
 
 
 def _liveness_highlights(observed: ExternalTimeline, stuck: Operation) -> Highlights:

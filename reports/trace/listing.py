@@ -75,7 +75,7 @@ def listing(
 
     start = _starting_handler(trace)
     start_event = start.event if start and start.event in matching else None
-    if start and start_event:
+    if start and start_event and start.cause:
         yield _start_line(start, trace)
     more = _more_events(len(events), len(related), len(matching))
     yield Line(f"Showing {len(events):,} of {pluralize(trace.total, 'event')}{more}:", "strong")
@@ -102,16 +102,18 @@ def listing(
 
 
 def _starting_handler(trace: Trace) -> Start | None:
-    """Return the starting event if its code is worth reading. The invocation of a stuck operation is only a symptom."""
+    """Return the starting event if its code is worth reading. A stuck or failing operation is only a symptom."""
     start = starting_event(Index(trace))
-    return start if start and start.event.code and start.event.id != trace.stall_start else None
+    if start is None or not start.event.code:
+        return None
+    return None if start.event.id == trace.stall_start or start.event.kind == "complete" else start
 
 
 def _start_line(start: Start, trace: Trace) -> Line:
     event = start.event
     handler = trace.functions[event.code[0].function]
     place = f"{handler.name} on {event.executed_by or event.node} at {milliseconds(event.time - trace.origin)} ms"
-    return Line(printable(f"Start at: {place} ({start.reason})"), "strong")
+    return Line(printable(f"Start at: {place} ({start.cause})"), "strong")
 
 
 def _is_blocked_call(event: Event, trace: Trace) -> bool:

@@ -10,8 +10,10 @@ from .index import Index
 
 
 class Start(NamedTuple):
+    """`cause` says why the event is a likely cause. It is "" if the event only shows the failure."""
+
     event: Event
-    reason: str
+    cause: str = ""
 
 
 def starting_event(index: Index) -> Start | None:
@@ -21,9 +23,9 @@ def starting_event(index: Index) -> Start | None:
     if handler := _violating_handler(index):
         return Start(handler, "the first violation")
     if stall_start := index.by_id.get(trace.stall_start):
-        return Start(stall_start, "the start of the wait")
+        return Start(stall_start)
     if failure and trace.final_states:  # A liveness failure of an earlier release, which stored no `stall_start`.
-        return Start(failure, "the failure")
+        return Start(failure)
     decisive = index.by_id.get(trace.conclusions.point_of_no_return)
     if decisive and _is_server_handler(decisive, index):
         return Start(decisive, "the point of no return")
@@ -31,9 +33,9 @@ def starting_event(index: Index) -> Start | None:
     event = failure
     while event is not None:
         if _is_server_handler(event, index):
-            return Start(event, "led to the failure")
+            return Start(event)
         event = index.by_id.get(event.cause)
-    return None if failure is None else Start(failure, "the failure")
+    return None if failure is None else Start(failure)
 
 
 def _violating_handler(index: Index) -> Event | None:

@@ -77,7 +77,7 @@ def _ranked_groups(trace: Trace, cells: dict[int, Cells]) -> list[Group]:
 
 
 def _main_groups(best_first: Sequence[Group], trace: Trace, context: RowContext) -> list[Group]:
-    """Choose the rows of the default output. Essential events appear even if they exceed the limit."""
+    """Choose the rows of the default output. Essential events and required faults appear even beyond the limit."""
     chosen: list[Group] = []
     fillers: list[Group] = []  # Shown only to reach `MIN_ROWS`.
     fault_rows = 0
@@ -104,7 +104,11 @@ def _main_groups(best_first: Sequence[Group], trace: Trace, context: RowContext)
             fillers.append(group)
     if not context.has_state:
         fillers += (group for group in best_first if _rank(group, trace) >= CONTEXT)
-    return chosen + fillers[: max(0, MIN_ROWS - len(chosen))]
+    chosen += fillers[: max(0, MIN_ROWS - len(chosen))]
+    required = [
+        group for group in best_first if any(event.fault in trace.conclusions.required_faults for event in group)
+    ]
+    return chosen + [group for group in required if group not in chosen]
 
 
 def _is_notable(event: Event, context: RowContext) -> bool:

@@ -66,8 +66,8 @@ class ValueTracker:
         """Find the bytes of the value that a client wrote."""
         value = self._as_sent(write, client)
         since = write.invoked
-        patterns = list(_patterns(value))
-        sent = _search(patterns or _after_key(write.key, value), self._messages, since, self.until)
+        patterns = list(_patterns(value)) or _after_key(write.key, value)
+        sent = _search(patterns, self._messages, since, self.until)
         stored = _search(patterns, [(call.time, call.data, call) for call in self._writes], since, self.until)
         return ValueMatches(self._plausible_matches(sent, client, since), stored)
 

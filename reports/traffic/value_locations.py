@@ -54,9 +54,12 @@ class ValueLocations:
         forwarded.sort(key=lambda copy: (copy in self._lost, copy.sent if copy in self._lost else copy.arrived))
         return sorted({copy.dst: copy for copy in reversed(forwarded)}.values(), key=lambda copy: copy.dst)
 
-    def at_acknowledgement(self, kills: Set[str]) -> list[str]:
-        """Return facts such as `received by n2` and `synced by no server`. `kills` are the later kills' fault types."""
-        return [*self._on_other_servers(), *self._on_disk(kills)]
+    def at_acknowledgement(self, kills: Set[str], unsynced_directories: Set[str] = frozenset()) -> list[str]:
+        """Return facts such as `received by n2` and `synced by no server`.
+
+        `kills` are the later kills' fault types. `unsynced_directories` are the servers that lost the file's name then.
+        """
+        return [*self._on_other_servers(), *self._on_disk(kills, unsynced_directories)]
 
     def has_not_reached(self, server: str, time: int) -> bool:
         """Return whether the value was seen in peer traffic, but had not reached this server by `time`."""
@@ -108,7 +111,7 @@ class ValueLocations:
                 else "received by no other server"
             )
 
-    def _on_disk(self, kill_types: Set[str]) -> Iterator[str]:
+    def _on_disk(self, kill_types: Set[str], unsynced_directories: Set[str]) -> Iterator[str]:
         """Describe the value's durability at the acknowledgement, if a later fault may have lost it.
 
         Unlike a power failure, a plain `kill` keeps unsynced writes. A missing sync is then reported only if the server
@@ -119,7 +122,10 @@ class ValueLocations:
         if not kill_types or (kill_types == {"kill"} and not synced_servers and self.calls(self.server, time)):
             return
         if synced_servers:
-            yield f"synced by {', '.join(synced_servers)}"
+            if durable := [server for server in synced_servers if server not in unsynced_directories]:
+                yield f"synced by {', '.join(durable)}"
+            if unnamed := [server for server in synced_servers if server in unsynced_directories]:
+                yield f"file synced by {', '.join(unnamed)}, but not its directory"
         elif self.was_in_no_synced_file:
             yield "synced by no server"
         elif files := self.files(self.server, time):

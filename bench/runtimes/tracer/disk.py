@@ -117,7 +117,7 @@ class TracedDisk:
         on_untracked = partial(self._simulation.data_flow.on_flush, self._name, self._simulation.now)
         losses = cut_power(self.directory, removed, changes, self.naming, choose, now, on_untracked)
         # `what` has details such as "torn: 3 of 40 sectors". The other faults report only which files lost changes.
-        return losses if family == "power" else [replace(loss, what="") for loss in losses]
+        return losses if family == "power" else [replace(loss, what="", undone=None) for loss in losses]
 
     def _mapped_files(self) -> list[str]:
         """Return the memory-mapped files whose writes the tracer cannot track."""

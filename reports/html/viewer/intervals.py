@@ -47,7 +47,8 @@ def _roles(run: CheckedRun) -> Iterator[Interval]:
     roles = run.servers.roles if run.servers else ()
     for span in roles:
         name = "leader" if span.role in PRIMARY_ROLES else "role"
-        yield Interval(name, sanitize_text(span.role), (span.server,), span.start, span.end)
+        text = sanitize_text(span.role) + (" (inferred)" if span.is_inferred else "")
+        yield Interval(name, text, (span.server,), span.start, span.end)
 
 
 def _downtimes(run: CheckedRun, trace: Trace, end: int) -> list[Interval]:

@@ -27,6 +27,7 @@ from ...traffic.transfer import Disconnect, Transfer
 from . import refs
 from .observed import ExternalTimeline
 from .refs import Ref, Selected
+from .rejections import rejecting_servers
 
 MAX_ATTEMPTS: Final = 5
 MIN_WAIT_NS: Final = 10 * MILLISECOND
@@ -157,7 +158,8 @@ class Attempts:
         groups: defaultdict[Hashable, list[Attempt]] = defaultdict(list)
         last = self._with_value[-1]
         for attempt in self._all:
-            groups[attempt.server, self._pattern(attempt), attempt is last].append(attempt)
+            if attempt is last or attempt.server not in self._followers:
+                groups[attempt.server, self._pattern(attempt), attempt is last].append(attempt)
         repeats = {first: len(others) for first, *others in groups.values()}
         frequency = Counter(map(self._pattern, self._all))
         with_value = set(self._with_value)
@@ -169,6 +171,13 @@ class Attempts:
 
         best = sorted(repeats, key=priority, reverse=True)[:MAX_ATTEMPTS]
         return {attempt: repeats[attempt] for attempt in best}
+
+    @cached_property
+    def _followers(self) -> list[str]:
+        """The servers whose rejections are routine. One that rejected a duplicated write may have applied it."""
+        if self.operation != self._observed.missed_write:
+            return []
+        return rejecting_servers(self._observed.exchanges_by_operation[self.operation.index])
 
     @cached_property
     def _raw_responses(self) -> list[str]:

@@ -31,6 +31,7 @@ from .logs import log_text
 from .network import disconnect_event, file_event
 from .observed import ExternalTimeline
 from .refs import Ref
+from .rejections import rejection_note
 
 
 @dataclass(frozen=True)
@@ -175,6 +176,8 @@ class TraceBuilder:
 
     def _with_notes(self, text: str, ref: Ref) -> str:
         """Key events end at the failure, so a send says if its delivery comes later."""
+        if ref.stage == "complete" and isinstance(ref.subject, int):
+            text = f"{text} {rejection_note(self._observed.exchanges_by_operation[ref.subject])}".rstrip()
         is_key_send = ref.stage == "send" and ref in self._keys
         if is_key_send and isinstance(ref.subject, Transfer) and ref.subject.arrived > self._observed.failed_at:
             text = "(not delivered before the failure)"

@@ -60,7 +60,7 @@ class Context:
             *(id for key_id in self._key_ids for id in all_ids[max(0, key_id - NEIGHBOURS) : key_id + NEIGHBOURS + 1]),
             *self._nearest(on_failing_key, MAX_PER_KIND),
             *self._nearest(self._faults(), MAX_PER_KIND),
-            *self._nearest(self._ids("role"), MAX_PER_KIND),
+            *self._nearest(self._ids("role", "inferred role"), MAX_PER_KIND),
             *self._log_lines(MAX_PER_KIND),
         }
 

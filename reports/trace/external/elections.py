@@ -6,15 +6,20 @@ Election messages are recognized by their method, their text, or the function th
 import re
 from typing import Final
 
+from splitbrain.support.units import MILLISECOND
+
 from ...events.schema import IMPORTANT, RELEVANT, KeyEventReason
 from ...traffic.transfer import Transfer
 from . import refs
 from .code.functions import FunctionIndex
 from .observed import ExternalTimeline
 from .refs import Selected
+from .suspect_faults import elections
 
 MAX_PEERS: Final = 2
 SEARCHED_BYTES: Final = 400
+MAX_RESPONSE_NS: Final = 50 * MILLISECOND
+"""A server responds to a vote request within this time, which includes a sync."""
 
 _VOTE: Final = re.compile(r'vote(?!r)\w*+(?!"?\s*[:=])', re.IGNORECASE)
 """Matches `RequestVote` and `{"type": "vote"}`, but not a field that every message has, as in `{"voted": 0}`."""
@@ -37,10 +42,29 @@ def last_election(observed: ExternalTimeline, reader: str, written: int, read: i
             latest.setdefault(peer, {})[transfer.src] = transfer
     # Votes that a partition held back arrive long after the election that they belong to.
     exchanges = sorted(latest.values(), key=lambda exchange: any(vote.is_late for vote in exchange.values()))
-    for index, exchange in enumerate(exchanges[:MAX_PEERS]):
-        for transfer in exchange.values():
+    # The winner's role has a row of its own, so one vote is enough.
+    leaders = {span.server for span in elections(observed, [reader]) if since <= span.start <= observed.failed_at}
+    for index, exchange in enumerate(exchanges[: 1 if reader in leaders else MAX_PEERS]):
+        for transfer in _with_request(observed, reader, list(exchange.values())):
             rank = IMPORTANT if index == 0 and transfer.arrived >= written else RELEVANT
             yield refs.delivery(transfer), KeyEventReason("last election before the read", rank)
+
+
+def _with_request(observed: ExternalTimeline, reader: str, votes: list[Transfer]) -> list[Transfer]:
+    """Pair a peer's vote with the message that it responds to, whatever its name. That message ran the voting rule.
+
+    `votes` has the latest election message of each direction, the later one first.
+    """
+    vote = votes[0]
+    if vote.dst != reader:
+        return votes
+    voter, messages = vote.src, list(filter(observed.network.is_message, observed.traffic.transfers))
+    from_voter = (message.sent for message in messages if (message.src, message.dst) == (voter, reader))
+    silent_since = max((vote.sent - MAX_RESPONSE_NS, *(time for time in from_voter if time < vote.sent)))
+    to_voter = (message for message in messages if (message.src, message.dst) == (reader, voter))
+    unanswered = [message for message in to_voter if silent_since < message.arrived <= vote.sent]
+    is_paired = len(votes) == 2 and 0 <= vote.sent - votes[1].arrived <= MAX_RESPONSE_NS
+    return [vote, unanswered[0]] if unanswered and not is_paired else votes
 
 
 def _is_vote(observed: ExternalTimeline, functions: FunctionIndex, transfer: Transfer) -> bool:

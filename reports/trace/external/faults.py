@@ -164,10 +164,11 @@ def _event(
 def _details(fault: InjectedFault) -> Iterator[tuple[str, str]]:
     if point := fault.location:
         yield "location", f"{point.server}{' (recovering)' if point.in_recovery else ''}: {point.words}"
-    for loss in fault.losses[:MAX_LOSSES]:
+    losses = [loss for loss in fault.losses if not loss.is_source_of_rename] or fault.losses
+    for loss in losses[:MAX_LOSSES]:
         yield f"lost in {loss.server}/{loss.path}", loss_text(loss)
-    if len(fault.losses) > MAX_LOSSES:
-        yield "other files with losses", f"{len(fault.losses) - MAX_LOSSES:,}"
+    if len(losses) > MAX_LOSSES:
+        yield "other files with losses", f"{len(losses) - MAX_LOSSES:,}"
 
 
 def _last_holder(fault: InjectedFault, server: str, later_stops: Sequence[InjectedFault]) -> InjectedFault:

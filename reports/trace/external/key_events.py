@@ -270,13 +270,12 @@ def _required_faults(observed: ExternalTimeline, until: int) -> Selected:
         if fault.family in KILLS and fault.location:
             yield from _calls_around(observed, fault, fault.location.server)
     # Faults that ended long ago matter if shrinking could remove none, or if each prepared the next (quorum churn).
-    if observed.is_minimal or observed.is_scripted:
-        reason = (
-            KeyEventReason("required fault", IMPORTANT)
-            if observed.is_minimal
-            else KeyEventReason("earlier fault", CONTEXT)
-        )
-        yield from ((fault.ref, reason) for fault in faults[-MAX_EARLIER_FAULTS:])
+    if observed.is_minimal:
+        yield from ((fault.ref, KeyEventReason("required fault", IMPORTANT)) for fault in faults)
+    elif observed.is_scripted and observed.run.record.place:
+        yield from ((fault.ref, KeyEventReason("in the fault sequence", ESSENTIAL)) for fault in faults)
+    elif observed.is_scripted:
+        yield from ((fault.ref, KeyEventReason("earlier fault", CONTEXT)) for fault in faults[-MAX_EARLIER_FAULTS:])
 
 
 def _calls_around(observed: ExternalTimeline, kill: InjectedFault, server: str) -> Selected:

@@ -4,6 +4,7 @@ Its entries are `Ref(time, stage, subject)`. The stage, such as `deliver` or `fa
 events, with `other` last. The selection rules and the trace builder share the indexes that are cached here.
 """
 
+from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
@@ -11,6 +12,7 @@ from typing import Final
 
 from splitbrain.histories.operation import Operation
 from splitbrain.histories.selection import on_key, with_indexes
+from splitbrain.systems.stores.exchange import Exchange
 
 from ...formatting.operation_values import mentions, written
 from ...model.checked_run import CheckedRun
@@ -41,6 +43,7 @@ class ExternalTimeline:
     the next one. In both, faults matter even if they ended long before the failure.
 
     `messages` may be passed to avoid decoding the traffic again. `execution` has the source lines from a replay.
+    `exchanges` are the requests of a declared store's clients.
     """
 
     run: CheckedRun
@@ -50,6 +53,7 @@ class ExternalTimeline:
     is_scripted: bool = False
     messages: Messages | None = None
     execution: Execution = field(default_factory=Execution)
+    exchanges: Sequence[Exchange] = ()
 
     @cached_property
     def servers(self) -> ServerRecord:
@@ -75,6 +79,13 @@ class ExternalTimeline:
 
     def server_of(self, operation: Operation) -> str:
         return self.servers.asked.get(operation.index, "")
+
+    @cached_property
+    def exchanges_by_operation(self) -> defaultdict[int, list[Exchange]]:
+        by_operation = defaultdict(list)
+        for exchange in self.exchanges:
+            by_operation[exchange.operation].append(exchange)
+        return by_operation
 
     @cached_property
     def network(self) -> Network:

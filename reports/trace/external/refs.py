@@ -14,6 +14,7 @@ Stage = Literal[
     "fault end",
     "deliver",
     "disconnect",
+    "inferred role",
     "complete",
     "fault",
     "disk stall",
@@ -85,4 +86,5 @@ def report(line: LogLine) -> Ref:
 
 
 def role(span: RoleSpan) -> Ref:
-    return Ref(span.start, "role", span)
+    """An inferred role precedes the response that showed it."""
+    return Ref(span.start, "inferred role" if span.is_inferred else "role", span)

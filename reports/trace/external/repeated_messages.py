@@ -17,6 +17,7 @@ from ...traffic.transfer import Transfer
 from .network import Network
 from .observed import ExternalTimeline
 from .refs import Ref
+from .rejections import rejecting_servers
 
 MAX_CLIENT_PAIRS: Final = 3
 MAX_SERVER_PAIRS: Final = 2
@@ -40,9 +41,11 @@ Conversation = list[Repeated]
 def repeated_messages(observed: ExternalTimeline, stuck: Operation) -> dict[Ref, int]:
     """Return an example of each frequent message during the wait that began with `stuck`, and its count."""
     with_client, between_servers = [], []
+    followers = rejecting_servers(observed.exchanges_by_operation[stuck.index])
     for nodes, messages in _messages_by_pair(observed, stuck).items():
         if stuck.node in nodes:
-            with_client.append(_conversation(observed.network, messages, min_count=1))
+            if nodes.isdisjoint(followers):
+                with_client.append(_conversation(observed.network, messages, min_count=1))
         elif nodes.issubset(observed.servers.names):
             readable = list(filter(observed.network.is_readable, messages))
             between_servers.append(_conversation(observed.network, readable, MIN_REPEATS))

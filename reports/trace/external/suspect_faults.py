@@ -62,7 +62,11 @@ def elections(observed: ExternalTimeline, servers: Sequence[str]) -> list[RoleSp
 
 
 def _failovers(observed: ExternalTimeline, servers: Sequence[str], start: int, end: int) -> list[RoleSpan]:
-    """Return the first and last election in the period, or else the last earlier one during an overlapping fault."""
+    """Return the first and last election in the period, or else the last earlier one during an overlapping fault.
+
+    If the last of the `servers`, which sent the invalid result, was elected and then replaced, that election counts as
+    the first.
+    """
     leaders = elections(observed, servers)
     in_period = [span for span in leaders if start < span.start <= end]
     # The run's first election is no failover, so omit it if there are others.
@@ -71,7 +75,8 @@ def _failovers(observed: ExternalTimeline, servers: Sequence[str], start: int, e
     before_period = [
         span for span in leaders if any(fault.start <= span.start <= start for fault in overlapping_faults)
     ]
-    return [*in_period[:1], *in_period[-1:]] or before_period[-1:]
+    deposed = [span for span in in_period[:-1] if span.server == servers[-1] != in_period[-1].server]
+    return [*(deposed[-1:] or in_period[:1]), *in_period[-1:]] or before_period[-1:]
 
 
 def _deposing(observed: ExternalTimeline, leader: RoleSpan) -> list[InjectedFault]:

@@ -9,19 +9,21 @@ The operation that the culprit contradicts is either such a write (`_missed`), o
 (`_earlier_read`). `written(op)` is the value that an operation writes, or None for a read.
 """
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from functools import cached_property
 from pathlib import PurePosixPath
 from typing import Final, NamedTuple
 
 from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.family import BLOCKING, KILLS
+from splitbrain.nemesis.loss import Loss
 
 from ...events.schema import CONTEXT, IMPORTANT, RELEVANT, Field, KeyEventReason
 from ...formatting.fault_spans import active
 from ...formatting.operation_values import written
 from ...formatting.text import format_value, sanitize_text
 from ...model.trace_summary import ValueFlow
+from ...traffic.observations import FileCall
 from ...traffic.transfer import LATE_NS
 from ...traffic.value_flow import Sighting, ValueTracker
 from ...traffic.value_locations import ValueLocations
@@ -29,7 +31,8 @@ from . import refs
 from .elections import last_election
 from .faults import InjectedFault, loss_text
 from .observed import ExternalTimeline
-from .refs import Selected
+from .refs import Ref, Selected
+from .undone_changes import UndoneChange, has_continued_without_sync, suspect_change, undone_change
 
 MAX_FOLLOWED: Final = 2
 
@@ -43,6 +46,18 @@ class _Read(NamedTuple):
     operation: Operation
     server: str
     responded: int
+
+
+class _LostFile(NamedTuple):
+    """A kill's damage to a file with the missed value. `was_acknowledged` if it had it at the acknowledgement."""
+
+    kill: InjectedFault
+    loss: Loss
+    was_acknowledged: bool
+
+    @property
+    def undoes_acknowledged(self) -> bool:
+        return self.was_acknowledged and self.loss.undone is not None
 
 
 class WrittenValues:
@@ -97,8 +112,9 @@ class WrittenValues:
     def selected(self) -> Selected:
         missed = self._missed
         if missed is not None:
-            yield from self._copies(missed)
-            yield from last_election(self._observed, self._reader, missed.write.invoked, self._responded)
+            election = last_election(self._observed, self._reader, missed.write.invoked, self._responded)
+            path = [*self._copies(missed), *election]
+            yield from path if self._undone_with_value is None else _on_disk_of(self._lost_files[0].loss.server, path)
             if not missed.was_copied:  # No other server had the value in a file at the acknowledgement.
                 yield from self._last_peer_message(missed.server, missed.write.invoked, missed.acknowledged)
             yield from self._acknowledgement(missed)
@@ -115,22 +131,49 @@ class WrittenValues:
         missed = self._missed
         if missed is None:
             return
-        kills = [kill for kill in self._kills if missed.acknowledged <= kill.start <= self._responded]
-        if facts := missed.at_acknowledgement({kill.family for kill in kills}):
+        unsynced_directories = {lost.loss.server for lost in self._lost_files if lost.undoes_acknowledged}
+        if facts := missed.at_acknowledgement({kill.family for kill in self._later_kills}, unsynced_directories):
             yield Field(f"Value {missed.value} at the acknowledgement", "; ".join(facts))
         if missed.has_not_reached(self._reader, self._responded):
             yield Field(f"Value {missed.value} at the failure", f"not found in messages to {self._reader}")
-
-        # Find a file with the value that lost data in a kill, preferably on the server that acknowledged the write.
-        losses = (
-            loss
-            for kill in kills
-            for loss in sorted(kill.losses, key=lambda loss: loss.server != missed.server)
-            # Losing a directory entry also loses the files below it.
-            if any(PurePosixPath(path).is_relative_to(loss.path) for path in missed.files(loss.server, kill.start))
-        )
-        if loss := next(losses, None):
+        if self._lost_files and self._undone_with_value is None:
+            loss = self._lost_files[0].loss
             yield Field(f"Lost in {loss.server}/{sanitize_text(loss.path)}", loss_text(loss))
+
+    def undone_change(self) -> UndoneChange | None:
+        """Return the directory change to report. There is none if the missed value was lost from a file's data."""
+        if self._lost_files and self._lost_files[0].loss.undone is None:
+            return None
+        return self._undone_with_value or suspect_change(self._observed)
+
+    @cached_property
+    def _undone_with_value(self) -> UndoneChange | None:
+        """The change that took away a file with the missed value, unless that file was still being prepared."""
+        if self._missed is None or not self._lost_files:
+            return None
+        lost = self._lost_files[0]
+        undone = undone_change(self._observed, lost.kill, lost.loss, since=self._missed.write.invoked)
+        is_unsynced = undone and (lost.undoes_acknowledged or has_continued_without_sync(self._observed, undone))
+        return undone if is_unsynced else None
+
+    @cached_property
+    def _later_kills(self) -> list[InjectedFault]:
+        missed = self._missed
+        return [kill for kill in self._kills if missed and missed.acknowledged <= kill.start <= self._responded]
+
+    @cached_property
+    def _lost_files(self) -> list[_LostFile]:
+        """The losses of files with the missed value. Those that had it at the acknowledgement come first."""
+        missed = self._missed
+        if missed is None:
+            return []
+        lost = [
+            _LostFile(kill, loss, was_acknowledged=_covers(loss, missed.files(loss.server, missed.acknowledged)))
+            for kill in self._later_kills
+            for loss in kill.losses
+            if _covers(loss, missed.files(loss.server, kill.start))
+        ]
+        return sorted(lost, key=lambda file: (not file.was_acknowledged, file.loss.server != missed.server))
 
     @cached_property
     def _missed(self) -> ValueLocations | None:
@@ -214,3 +257,15 @@ class WrittenValues:
                 self._observed.network.refs_of(message)[-1],
                 KeyEventReason("last peer message before the response", RELEVANT),
             )
+
+
+def _covers(loss: Loss, paths: Iterable[str]) -> bool:
+    """Losing a directory entry also loses the files below it."""
+    return any(PurePosixPath(path).is_relative_to(loss.path) for path in paths)
+
+
+def _on_disk_of(server: str, selected: Iterable[tuple[Ref, KeyEventReason]]) -> Selected:
+    """Keep the rank of only this server's file calls. Replication and elections do not explain an undone change."""
+    for ref, reason in selected:
+        is_own_call = isinstance(ref.subject, FileCall) and ref.subject.server == server
+        yield ref, reason if is_own_call else KeyEventReason(reason.reason, CONTEXT)

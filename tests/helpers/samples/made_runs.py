@@ -15,8 +15,13 @@ from splitbrain.nemesis.fault import Effect, Fault, Unit
 from splitbrain.reports.events.rows import row_of
 from splitbrain.reports.model.server_record import ServerRecord
 from splitbrain.reports.traffic.transfer import Transfer
+from splitbrain.systems.stores.exchange import Exchange, Meaning
 
 from .handmade import MS, invalid_verdict, record
+
+
+def exchange(operation: int, server: str, meaning: Meaning) -> Exchange:
+    return Exchange(operation=operation, kind="read", key="x", server=server, request="GET", text="", meaning=meaning)
 
 
 class RunBuilder:
@@ -25,6 +30,7 @@ class RunBuilder:
         self.events, self.transfers, self.calls, self.effects, self.units = [], [], [], [], []
         self.undelivered = []
         self.disconnects = []
+        self.exchanges = []
 
     def send(self, src: str, dst: str, at: float, data: bytes, takes: float = 0.1, connection: int = 0) -> None:
         dialler = next((each.src for each in self.transfers if each.connection == connection), src)
@@ -56,7 +62,7 @@ class RunBuilder:
     def failed(self, *, minimal: bool = False, blamed: int = 0, changes: tuple = (), **recorded: Any) -> FailedRun:
         """All operations are the evidence of a stale read, unless `recorded` has another failure."""
         history = History.from_events(sorted(self.events, key=lambda each: each.time))
-        verdicts = [] if recorded else [invalid_verdict(history, "stale read", range(len(history)))]
+        verdicts = [] if recorded.keys() - {"place"} else [invalid_verdict(history, "stale read", range(len(history)))]
         made = record(**{"findings": (), "effects": tuple(self.effects), "ended_at": 10_000 * MS, **recorded})
         trace = RuntimeLog(
             transfers=sorted(self.transfers, key=lambda each: each.arrived),
@@ -66,7 +72,14 @@ class RunBuilder:
         )
         world = RuntimeRecord(effects=made.effects, servers=self.servers, trace=trace)
         summary = RunnerSummary(
-            len(history), None, made.ended_at, tuple(self.units), made.findings, made.liveness, changes=changes
+            len(history),
+            None,
+            made.ended_at,
+            tuple(self.units),
+            made.findings,
+            made.liveness,
+            changes=changes,
+            exchanges=tuple(self.exchanges),
         )
         played = FinishedRun(history, summary, [each.fault for each in self.units], world)
         return FailedRun(finished=played, record=made, verdicts=verdicts, minimal=minimal, required_fault_count=blamed)

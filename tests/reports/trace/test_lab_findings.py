@@ -65,10 +65,6 @@ def test_only_the_blocked_servers_source_is_listed() -> None:
     assert [line.text.split()[-1] for line in lines if "func " in line.text] == ["reply()"]
 
 
-def test_the_starting_point_names_the_server_that_ran_the_function() -> None:
-    assert listed(blocked_trace(), node="c3", executed_by="n2").startswith("Start at: handle on n2 ")
-
-
 @pytest.mark.parametrize(("is_polled", "times"), [(False, [20]), (True, [])])
 def test_an_announced_election_shows_the_winners_last_peer_message(is_polled: bool, times: list[int]) -> None:
     leader = RoleSpan("n2", "leader", 25 * MS, BLOCKED.time)

@@ -2,6 +2,7 @@
 
 from msgspec.structs import replace
 from samples.handmade import MS, build, record
+from samples.made_runs import exchange
 
 from splitbrain import History, Invocation
 from splitbrain.reports.events.rows import row_of
@@ -25,7 +26,7 @@ def calls(caller: str, callee: str, *texts: str, times: range = range(100, 200, 
     return transfers
 
 
-def rows(*transfers: Transfer) -> list[str]:
+def rows(*transfers: Transfer, exchanges=()) -> list[str]:
     """c0 waits from 100 ms, and is served again at 300 ms."""
     history = build([(0, "read", None, None, "fail", 100, 290), (0, "read", None, None, "ok", 300, 310)])
     named = (replace(event, node="c0") if isinstance(event, Invocation) else event for event in history.events())
@@ -33,13 +34,20 @@ def rows(*transfers: Transfer) -> list[str]:
     liveness = {"promised": True, "met": False, "sentence": "", "since": 100 * MS}
     servers = ServerRecord(names=("n1", "n2", "n3", "n4"), asked={}, roles=(), logs=())
     run = CheckedRun(record(findings=(), ended_at=500 * MS, liveness=liveness), history, [], servers)
-    trace = trace_of_programs(ExternalTimeline(run, (), Traffic(transfers)), {}, is_application=False).trace
+    observed = ExternalTimeline(run, (), Traffic(transfers), exchanges=exchanges)
+    trace = trace_of_programs(observed, {}, is_application=False).trace
     return sorted(row_of(event).line for event in trace.key_events if event.kind == "deliver")
 
 
 def test_only_the_stuck_clients_wait_is_counted() -> None:
     retries = calls("c0", "n1", "read id={time}", "busy", times=range(0, 400, 10))
     assert rows(*retries, *calls("c1", "n1", "read", "fine")) == ["c0 → n1: read id=100 ×20", "n1 → c0: busy ×20"]
+
+
+def test_the_search_for_the_leader_has_no_rows() -> None:
+    transfers = *calls("c0", "n1", "read", "not the leader"), *calls("c0", "n2", "read")
+    exchanges = exchange(0, "n1", "not_leader"), exchange(0, "n2", "unknown")
+    assert rows(*transfers, exchanges=exchanges) == ["c0 → n2: read ×10"]
 
 
 def test_a_single_request_without_a_response_is_shown() -> None:

@@ -58,6 +58,20 @@ def test_the_starting_event(trace, expected):
     assert (start and start.event) == expected
 
 
+@pytest.mark.parametrize(
+    ("trace", "line"),
+    [
+        (BROKEN, "Start at: breaks on s1 at 0.0 ms (the first violation)"),
+        (UNBROKEN, "Start at: decides on s1 at 1.0 ms (the point of no return)"),
+        (replace(UNBROKEN, conclusions=Conclusions()), None),
+        (replace(BROKEN, events=(replace(FAILURE, code=RESPONDS.code, executed_by="s1"),)), None),
+    ],
+    ids=["invariant", "point of no return", "response", "external response"],
+)
+def test_explain_points_at_a_cause_or_at_nothing(trace, line):
+    assert next((each.text for each in listing(trace, Filter(), 120) if "Start at" in each.text), None) == line
+
+
 @pytest.mark.slow
 def test_the_traces_of_earlier_releases_have_a_starting_event():
     paths = (Path(__file__).parents[2] / "released").rglob(TRACE)

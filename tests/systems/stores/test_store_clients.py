@@ -292,7 +292,7 @@ def test_raw_responses_include_the_attempt_that_timed_out() -> None:
     client = Client(HTTP, Servers(n1=[http(409)], n2=[[]]))
     assert client("write", 7) is Unknown
     _, *rows = response_lines(client.connection.store_exchanges)
-    assert rows == ["  'PUT /kv/x 7' → 409 '' (not_leader)", "  'PUT /kv/x 7' → no response (unknown)"]
+    assert rows == ["  n1 'PUT /kv/x 7' → 409 '' (not_leader)", "  n2 'PUT /kv/x 7' → no response (unknown)"]
 
 
 @pytest.mark.parametrize(("headers", "expected"), [({}, b"identity"), ({"accept-encoding": "*"}, b"*")])

@@ -346,7 +346,24 @@ def test_the_loss_of_a_name_does_not_hide_the_loss_of_data(start: Start) -> None
     machine = start("-c", PRELUDE + "os.write(opened(), b'newer'); os.rename('d/b', 'x')")
     machine.run()
     machine.cut(family="power", turn=0)
-    assert machine.lost["d/b"].startswith("its name; ")
+    assert machine.lost["d/b"].startswith("rename d/b → x; ")
+
+
+@pytest.mark.parametrize(
+    ("call", "undone"),
+    [
+        ("os.rename('a', 'd/b')", {"a": "rename a → d/b", "d/b": "rename a → d/b"}),
+        ("os.remove('d/b')", {"d/b": "remove d/b"}),
+        ("opened(os.O_CREAT, 'd/e/new')", {"d/e/new": "create d/e/new"}),
+        ("os.rename('d/e', 'f')", {"d/e": "rename d/e → f", "f": "rename d/e → f"}),
+        ("os.rename('d', 'f')", {"d": "rename d → f", "f": "rename d → f"}),  # Its files only move with it.
+    ],
+)
+def test_a_loss_names_the_directory_change_that_was_undone(start: Start, call: str, undone: dict[str, str]) -> None:
+    machine = start("-c", PRELUDE + call)
+    machine.run()
+    machine.cut(family="power", turn=0)
+    assert {loss.path: str(loss.undone) for loss in machine.losses if loss.undone} == undone
 
 
 def test_msync_covers_only_its_pages(start: Start) -> None:

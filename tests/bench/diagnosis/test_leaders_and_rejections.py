@@ -1,0 +1,70 @@
+"""Key events say who leads, fold the search for the leader into one row, and show every required fault."""
+
+import pytest
+from msgspec.structs import replace
+from samples.handmade import MS
+from samples.made_runs import RunBuilder, exchange
+
+from splitbrain.reports.counterexample.responses import without_routine_rejections
+from splitbrain.reports.html.viewer.intervals import server_statuses
+from splitbrain.reports.metrics.churn import QuorumChange
+from splitbrain.reports.model.server_record import RoleSpan
+
+
+def failover():
+    """n1 acknowledges 246, and n3 misses it after n1 and n2 have rejected the read."""
+    made = RunBuilder("n1", "n2", "n3")
+    made.operation("c0", "n1", "write", 246, 100, 200)
+    made.operation("c1", "n3", "read", None, 5000, 5010)
+    made.exchanges += exchange(1, "n1", "not_leader"), exchange(1, "n2", "not_leader"), exchange(1, "n3", "missing")
+    made.servers = replace(made.servers, roles=(RoleSpan("n3", "leader", 5010 * MS, 9000 * MS, is_inferred=True),))
+    return made
+
+
+def test_an_inferred_leader_precedes_the_response_that_showed_it():
+    made = failover()
+    assert made.rows()[-2:] == ["role leader (inferred)", "read x: null (after n1 and n2 rejected it)"]
+    lanes = server_statuses(made.failed().checked, made.trace, 0, 9000 * MS)
+    assert [status.text for status in lanes if status.name == "leader"] == ["leader (inferred)"]
+
+
+def test_a_deposed_leader_that_responds_has_its_election_shown():
+    made = failover()
+    leaders = [("n1", 10), ("n2", 1000), ("n3", 2000), ("n1", 3000)]
+    roles = [RoleSpan(server, "leader", time * MS, (time + 500) * MS, is_inferred=True) for server, time in leaders]
+    made.servers = replace(made.servers, roles=(*roles, RoleSpan("n1", "follower", 900 * MS, 3000 * MS)))
+    made.rows()
+    assert [event.node for event in made.trace.key_events if event.kind == "role"] == ["n3", "n1"]
+
+
+def test_a_known_leader_needs_only_one_vote_and_the_request_that_it_responds_to():
+    made = failover()
+    made.send("n3", "n2", 300, b"vote for an earlier term", connection=2)
+    for peer, time in ("n1", 4000), ("n2", 4001):
+        made.send("n3", peer, time, b"elect 2", connection=int(peer[1]))
+        made.send("n3", peer, time + 1, b"ping", connection=int(peer[1]))
+        made.send(peer, "n3", time + 2, b"vote 2", connection=int(peer[1]))
+    assert made.rows("deliver") == ["elect 2", "vote 2"]
+
+
+def test_raw_responses_keep_a_rejection_that_ended_its_operation():
+    exchanges = [exchange(0, "n1", "not_leader"), exchange(1, "n1", "not_leader"), exchange(0, "n2", "ok")]
+    assert without_routine_rejections(exchanges) == exchanges[1:]
+
+
+@pytest.mark.parametrize("count", [1, 7, 20])
+def test_every_required_fault_has_a_row(count):
+    made = failover()
+    for number in range(count):
+        made.fault("partition", "{n1} / {n2, n3}", 300 + 100 * number, 350 + 100 * number)
+    made.rows(minimal=True)
+    assert len(made.story.needs) == sum(row.kind == "fault" for row in made.story.main_rows) == count
+
+
+def test_the_faults_of_a_fault_sequence_have_rows():
+    made = failover()
+    made.fault("partition", "{n1} / {n2, n3}", 10, 20)
+    made.fault("power", "n2", 30, 40, stall=1)
+    made.fault("partition", "{n1} / {n2, n3}", 300, 4000)
+    made.rows(changes=(QuorumChange(1, True, "n1", "partition", ""),), place="n1 was isolated")
+    assert sum(row.kind == "fault" for row in made.story.main_rows) == 3
