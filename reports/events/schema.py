@@ -282,6 +282,8 @@ class Conclusions(_Record, frozen=True, kw_only=True):
     needs_no_fault: bool = False
     point_of_no_return: int | None = None
     """The id of the event after which nearly every rerun fails, regardless of message delays."""
+    undone_change: int | None = None
+    """The id of the call whose directory change was lost for lack of a sync."""
     executed_twice: tuple[tuple[int, int], ...] = ()
     """Pairs of an operation and the id of the event that executed it again."""
     look_at: tuple[int, ...] = ()

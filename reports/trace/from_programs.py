@@ -16,7 +16,7 @@ from .external.builder import Highlights, TraceBuilder
 from .external.key_events import failure_events, stuck_request
 from .external.observed import ExternalTimeline
 from .external.repeated_messages import repeated_messages
-from .external.undone_changes import UndoneChange, suspect_change
+from .external.undone_changes import suspect_change
 from .external.write_messages import WriteMessages
 from .external.written_values import CutLinks, WrittenValues
 from .summarize import summarize_trace
@@ -61,7 +61,7 @@ def _highlights(
         highlights = Highlights(list(failure_events(observed)))
     else:
         return _value_highlights(observed, culprit, links)
-    return _with_undone_change(highlights, suspect_change(observed)), ()
+    return dataclasses.replace(highlights, undone=suspect_change(observed)), ()
 
 
 def _value_highlights(
@@ -78,15 +78,9 @@ def _value_highlights(
         list(values.fields()),
         offsets=offsets,
         notes=messages.notes,
+        undone=values.undone_change(),
     )
-    return _with_undone_change(highlights, values.undone_change()), tuple(trail for trail, _ in values.followed)
-
-
-def _with_undone_change(highlights: Highlights, undone: UndoneChange | None) -> Highlights:
-    if undone is None:
-        return highlights
-    selected = [*highlights.selected, *undone.selected()]
-    return dataclasses.replace(highlights, selected=selected, fields=[undone.field, *highlights.fields])
+    return highlights, tuple(trail for trail, _ in values.followed)
 
 
 def _liveness_highlights(observed: ExternalTimeline, stuck: Operation) -> Highlights:

@@ -22,6 +22,8 @@ def starting_event(index: Index) -> Start | None:
     failure = index.by_id.get(trace.failure)
     if handler := _violating_handler(index):
         return Start(handler, "the first violation")
+    if undone := index.by_id.get(trace.conclusions.undone_change):
+        return Start(undone, "undone by the power failure")
     if stall_start := index.by_id.get(trace.stall_start):
         return Start(stall_start)
     if failure and trace.final_states:  # A liveness failure of an earlier release, which stored no `stall_start`.

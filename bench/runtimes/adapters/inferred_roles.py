@@ -17,12 +17,14 @@ class InferredRoles:
         self._recorder = recorder
         self._rejecting_reads: set[str] = set()
         """The servers that have rejected a read, and served no operation since."""
+        self._serving_reads = ""
+        """The last server that a read showed to lead."""
 
     def update(self, op: Invocation, exchanges: Sequence[Exchange], now: int) -> list[Server]:
         """Apply the responses of a completed operation, and return the servers whose role has changed."""
         writes = [exchange for exchange in exchanges if exchange.kind != "read"]
         if not writes:
-            self._record_read(exchanges)
+            self._record_read(op, exchanges)
             return []
         rejected_by = [exchange.server for exchange in writes if exchange.meaning == "not_leader"]
         acknowledged_by = writes[-1].server if writes[-1].meaning == "ok" else ""
@@ -46,27 +48,28 @@ class InferredRoles:
                 changed.append(server)
         return changed
 
-    def _record_read(self, exchanges: Sequence[Exchange]) -> None:
-        """Record as leader a server that serves a read while all other running servers reject reads.
+    def _record_read(self, op: Invocation, exchanges: Sequence[Exchange]) -> None:
+        """Record the roles that a read shows, for reports. A shrunk run rarely has a write after its failover.
 
-        A shrunk run rarely has a write after its failover, so its report would lack the new leader. Faults do not use
-        this role, because a read is weaker evidence than a write.
+        A server leads if it serves a read while all other running servers reject reads. Faults do not use these roles,
+        because a read is weaker evidence than a write.
         """
-        rejected_by = [exchange.server for exchange in exchanges if exchange.meaning == "not_leader"]
-        self._rejecting_reads.update(rejected_by)
-        if not exchanges or exchanges[-1].meaning not in ("value", "missing"):
-            return
-        reader = exchanges[-1].server
-        self._rejecting_reads.discard(reader)
         running = {name: server for name, server in self._servers.items() if server.up and not server.blocked}
-        others = running.keys() - {reader}
-        is_polled = any(server.role_polled_at for server in running.values())
-        if is_polled or self._inference.has_several_writers or reader not in running:
+        if self._inference.has_several_writers or any(server.role_polled_at for server in running.values()):
             return
-        if others and others <= self._rejecting_reads:
-            for name in others.intersection(rejected_by):
+        rejected_by = [each.server for each in exchanges if each.meaning == "not_leader" and each.server in running]
+        served_by = exchanges[-1].server if exchanges and exchanges[-1].meaning in ("value", "missing") else ""
+        self._rejecting_reads = self._rejecting_reads.union(rejected_by) - {served_by}
+        others = running.keys() - {served_by}
+        shows_leader = served_by in running and bool(others) and others <= self._rejecting_reads
+        for name in rejected_by:
+            was_leader = running[name].role == "leader" or name == self._serving_reads
+            is_outdated = op.time < (running[name].role_inferred_at or 0)
+            if (shows_leader or was_leader) and not is_outdated:
                 self._recorder.role(name, "follower", is_inferred=True)
-            self._recorder.role(reader, "leader", is_inferred=True)
+        if shows_leader:
+            self._serving_reads = served_by
+            self._recorder.role(served_by, "leader", is_inferred=True)
 
     def _withdraw(self) -> list[Server]:
         """Return to the roles that the servers have reported themselves, if any."""

@@ -32,6 +32,7 @@ from .network import disconnect_event, file_event
 from .observed import ExternalTimeline
 from .refs import Ref
 from .rejections import rejection_note
+from .undone_changes import UndoneChange
 
 
 @dataclass(frozen=True)
@@ -44,6 +45,7 @@ class Highlights:
         offsets: The position to show in each long payload.
         words: A long result set is shortened to the rows that contain one of these.
         notes: Remarks to add to rows, such as the number of repetitions.
+        undone: A directory change whose loss may explain the failure.
     """
 
     selected: Collection[tuple[Ref, KeyEventReason]]
@@ -53,6 +55,7 @@ class Highlights:
     offsets: Mapping[Transfer | FileCall, int] = field(default_factory=dict)
     words: Collection[str] = ()
     notes: Mapping[Ref, str] = field(default_factory=dict)
+    undone: UndoneChange | None = None
 
 
 class TraceBuilder:
@@ -62,7 +65,8 @@ class TraceBuilder:
         self._observed = observed
         self._highlights = highlights
         self._clients = observed.run.clients
-        self._keys = key_events(observed, highlights.selected)
+        undone = highlights.undone.selected() if highlights.undone else ()
+        self._keys = key_events(observed, [*highlights.selected, *undone])
         key_ids = [id for ref in self._keys for id in observed.timeline.ids_of(ref)]
         focus = highlights.focus or (observed.failed_at if observed.failure else 0)
         self._context = Context(observed, key_ids, focus, highlights.routine)
@@ -98,7 +102,7 @@ class TraceBuilder:
             failure=failure,
             keys=(violation.key,) if violation and violation.key else (),
             windows=(Window(window[0], window[-1]),) if window else (),
-            conclusions=conclusions_of(observed, self._ids, self._highlights.fields),
+            conclusions=conclusions_of(observed, self._ids, self._highlights.fields, self._highlights.undone),
             # Only simulated runs record traffic, and can be replayed exactly.
             can_stop=bool(observed.traffic.transfers),
         )

@@ -13,9 +13,12 @@ from ..fault_fields import faults_field
 from . import refs
 from .observed import ExternalTimeline
 from .refs import Ref
+from .undone_changes import UndoneChange
 
 
-def conclusions_of(observed: ExternalTimeline, ids: Mapping[Ref, int], analyses: Iterable[Field]) -> Conclusions:
+def conclusions_of(
+    observed: ExternalTimeline, ids: Mapping[Ref, int], analyses: Iterable[Field], undone: UndoneChange | None
+) -> Conclusions:
     """`ids` has the id of each event in the trace. `analyses` are the fields that the selection rules produced."""
     record, failure = observed.run.record, observed.failure
     if failure is None:
@@ -35,7 +38,11 @@ def conclusions_of(observed: ExternalTimeline, ids: Mapping[Ref, int], analyses:
         fields.append(faults_field(retimed, record.started_at))
         if len(required) > 1:  # Removing a fault also changes the timing of all later events.
             fields.append(Field("Timing", "some of these faults may matter only because they shift later events"))
+    undone_id = ids.get(refs.file_call(undone.call)) if undone and undone.call else None
+    if undone:
+        fields.append(Field("Directory not synced", undone.description, undone_id))
     return Conclusions(
+        undone_change=undone_id,
         fields=(*fields, *analyses, *_responses_without_peers(observed, ids), *_missing_data(observed)),
         required_faults=tuple(effect.unit for effect in required),
         needs_no_fault=observed.is_minimal and not required,

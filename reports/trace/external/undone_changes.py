@@ -15,7 +15,7 @@ from dataclasses import dataclass
 
 from splitbrain.nemesis.loss import DirectoryChange, Loss
 
-from ...events.schema import ESSENTIAL, Field, KeyEventReason
+from ...events.schema import ESSENTIAL, KeyEventReason
 from ...formatting.text import sanitize_text
 from ...model.record import Crash
 from ...traffic.observations import FileCall
@@ -34,10 +34,10 @@ class UndoneChange:
     call: FileCall | None
 
     @property
-    def field(self) -> Field:
+    def description(self) -> str:
         servers = dict.fromkeys(loss.server for loss in self.fault.losses if loss.undone == self.change)
         change = sanitize_text(str(self.change), 200)
-        return Field("Directory not synced", f"the power failure undid `{change}` on {', '.join(servers)}")
+        return f"the power failure undid `{change}` on {', '.join(servers)}"
 
     def selected(self) -> Selected:
         yield self.fault.ref, KeyEventReason("undid a directory change", ESSENTIAL)

@@ -13,6 +13,8 @@ from splitbrain.bench.shrinking.passes import simpler_values
 from splitbrain.nemesis.loss import DirectoryChange, Loss
 from splitbrain.reports.events.rows import row_of
 from splitbrain.reports.model.record import Crash
+from splitbrain.reports.trace.index import Index
+from splitbrain.reports.trace.starting_event import starting_event
 from splitbrain.reports.traffic.observations import FileCall
 
 LABEL = "Directory not synced"
@@ -46,6 +48,7 @@ def test_the_rename_that_stored_the_value_has_a_row_and_corrects_the_claim_of_a_
         "Value 246 at the acknowledgement": "file synced by n1, but not its directory",
     }
     assert [row.time // MS for row in made.story.main_rows if row.cells.label == str(RENAME)] == [152]
+    assert starting_event(Index(made.trace)).event.time == 152 * MS
 
 
 @pytest.mark.parametrize(

@@ -49,3 +49,13 @@ def test_a_read_shows_the_leader_only_if_all_other_servers_reject_reads(operatio
 
     assert [call.args[0] for call in recorder.role.call_args_list if call.args[1] == "leader"] == leaders
     assert not any(server.role for server in servers.values())  # Faults do not use these roles.
+
+
+def test_a_leader_that_rejects_a_read_is_no_longer_shown_as_leader():
+    server = SimpleNamespace(role="leader", role_inferred_at=50, role_polled_at=0, up=True, blocked=False)
+    recorder = Mock()
+    roles = InferredRoles(SimpleNamespace(has_several_writers=False), {"n1": server}, recorder)
+    rejection = SimpleNamespace(kind="read", server="n1", meaning="not_leader")
+    for invoked in (40, 60):  # The first rejection may be older than the election.
+        roles.update(SimpleNamespace(time=invoked), [rejection], now=100)
+    recorder.role.assert_called_once_with("n1", "follower", is_inferred=True)
