@@ -16,6 +16,7 @@ from splitbrain.nemesis.fault import Trigger
 from splitbrain.nemesis.plan import Outline, Plan
 from splitbrain.reports.metrics.handlers import HandlerCoverage
 from splitbrain.reports.model.checked_run import CheckedRun
+from splitbrain.reports.model.failure import failed_checks
 from splitbrain.reports.model.record import Grade, RunRecord
 from splitbrain.reports.model.trace_summary import TraceSummary
 from splitbrain.reports.trace.summarize import summarize_trace
@@ -140,12 +141,7 @@ class RunResult:
     @property
     def found_by(self) -> tuple[str, ...]:
         """The names of the failed checks: checkers, invariants, `liveness` or `crash`. Empty if none failed."""
-        if self.record.grade not in ("invalid", "crashed"):
-            return ()
-        checks = {verdict.checker for verdict in self.verdicts if verdict.validity is Validity.INVALID}
-        checks |= {finding.monitor for finding in self.record.findings}
-        checks |= {"crash"} if self.record.grade == "crashed" else set()
-        return tuple(sorted(checks)) or ("liveness",)  # the only other way to fail
+        return failed_checks(self.record, (each.checker for each in self.verdicts if each.validity is Validity.INVALID))
 
     def happens_before(self) -> "nx.DiGraph[int]":
         """Return the happens-before graph of a simulated run (Lamport 1978).

@@ -14,6 +14,7 @@ from splitbrain.checkers.checker import Budget
 from splitbrain.errors import ContractError, UsageError
 from splitbrain.reports.formatting.labels import verdict_name
 from splitbrain.reports.formatting.text import printable
+from splitbrain.reports.model.failure import failed_checks
 from splitbrain.reports.model.record import RunRecord
 from splitbrain.reports.model.run_counts import RunCounts
 from splitbrain.reports.terminal.line import Line
@@ -73,7 +74,7 @@ def command(
     require_recorded_architecture(stored, path)
     tests = _tests(stored.test, binaries, program)
     failed = _failed_record(path)
-    checks = _failed_checks(path, failed)
+    checks = failed_checks(failed, read_checkers(path, "invalid"))
     needs = failed.tested.needs if failed.tested else ()
     plan = read_plan(path)
     tallies = [VersionTally(label) for label in tests]
@@ -172,9 +173,3 @@ def _failed_record(path: Path) -> RunRecord:
         grade = "has no result" if record is None else f"is {verdict_name(record.grade)}"
         raise UsageError(f"{path}: the run {grade}, so there is no failure to reproduce: choose a run that failed")
     return record
-
-
-def _failed_checks(path: Path, record: RunRecord) -> list[str]:
-    """Name the run's failed checkers and invariants, and `crash`. A failed run with none of these lost liveness."""
-    failed = {*read_checkers(path, "invalid"), *(finding.monitor for finding in record.findings)}
-    return sorted(failed | ({"crash"} if record.grade == "crashed" else set())) or ["liveness"]

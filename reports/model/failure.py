@@ -12,7 +12,7 @@ So that these are equal across runs, `normalize_message` replaces a message's ru
 """
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final, Literal, Protocol
 
@@ -170,6 +170,14 @@ def failure_from(source: FailureSource, history: History, ended_at: int) -> Fail
         case Finding():
             return _of_finding(source)
     return _of_liveness(source, ended_at)
+
+
+def failed_checks(record: RunRecord, failed_checkers: Iterable[str]) -> tuple[str, ...]:
+    """Name a run's failed checkers and invariants, and `crash`. A failed run with none of these lost liveness."""
+    if record.grade not in ("invalid", "crashed"):
+        return ()
+    checks = {*failed_checkers, *(finding.monitor for finding in record.findings)}
+    return tuple(sorted(checks | {CRASH} if record.grade == "crashed" else checks)) or (LIVENESS,)
 
 
 def inner_failures(crashes: Sequence[Crash], findings: Sequence[Finding]) -> Iterator[Failure]:
