@@ -17,9 +17,6 @@ MEANINGS: Final = {
 }
 """A one-line definition of each level."""
 
-WITHOUT_TIMES: Final = MEANINGS.keys() - {LINEARIZABLE}
-"""The levels that ignore real time."""
-
 ALIASES: Final = {
     "session": SESSIONS,
     "sessions": SESSIONS,

@@ -10,14 +10,14 @@ from splitbrain import Budget, History, Operation, Validity, cas_register, linea
 from splitbrain.checkers.consistency.causal import causal
 from splitbrain.checkers.consistency.checker import consistency
 from splitbrain.checkers.consistency.grading import grade
-from splitbrain.checkers.consistency.levels import WITHOUT_TIMES
+from splitbrain.checkers.consistency.levels import LINEARIZABLE, MEANINGS
 from splitbrain.checkers.consistency.sequential import sequential
 from splitbrain.checkers.consistency.sessions import sessions
 from splitbrain.checkers.consistency.staleness import staleness
 from splitbrain.checkers.orders.interleaving import interleave
 
 MODEL = cas_register()
-LEVELS = [consistency(MODEL, level) for level in sorted(WITHOUT_TIMES)]
+LEVELS = [consistency(MODEL, level) for level in sorted(MEANINGS) if level != LINEARIZABLE]
 
 
 def history_of(*rows):
