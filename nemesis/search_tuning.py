@@ -236,7 +236,7 @@ KILLS_AT_SUSPECT: Final = 6
 RECOVERY_TIMEOUT_NS: Final = 20 * SECOND
 """The time that a system gets to elect a leader or to serve again, unless it declares a different one."""
 INSTANT_NS: Final = 1000
-"""Shorter than any step of a server. An immediate power failure has this delay, in which no sync ends."""
+"""Shorter than any step of a server."""
 
 # Executing a churn run (bench/runner/controllers/churn.py)
 
@@ -388,3 +388,8 @@ HOT_INTERVAL_NS: Final = 2 * MILLISECOND
 READ_GAP_NS: Final = 100 * MILLISECOND
 READ_TRIES: Final = 6
 """The initial retry delay, which doubles, and the number of attempts. Some servers respond only while they lead."""
+
+
+def instant_delay(family: Family) -> int:
+    """Return the `delay` of a fault that stops servers at once. A power failure needs one, in which no sync ends."""
+    return INSTANT_NS if family == "power" else 0

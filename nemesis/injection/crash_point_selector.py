@@ -29,11 +29,11 @@ from ..search_tuning import (
     DOWNTIME_NS,
     FAULT_START_WINDOW_NS,
     FINAL_MOVE,
-    INSTANT_NS,
     MAX_CRASH_POINT_FAULTS,
     MAX_UPGRADE_FAULTS,
     RETRY_PROBABILITY,
     SYNC_STALL_RANGE_NS,
+    instant_delay,
 )
 from ..selection import limit
 from .point_kinds import coverage_key, family_at, rank, repeated_step
@@ -192,7 +192,7 @@ class CrashPointSelector:
             on=on,
             at=at,
             lasts=stall + DOWNTIME_NS,
-            delay=stall or INSTANT_NS,
+            delay=stall or instant_delay(family),
             rate=loses_all,
         )
 

@@ -232,15 +232,8 @@ class ThreadSuspender:
         family = stream(self._seed, "stall", "ending", str(unit)).choice(self._settings.endings)
         if self._may_stop(stall.server, family) and not self._is_unavailable(stall.server):
             at = Trigger(moment="start", follows=unit, wait=wait)
-            delay = search_tuning.INSTANT_NS if family == "power" else 0
-            kill = Fault(
-                unit=next(self._units),
-                family=family,
-                on=stall.server,
-                at=at,
-                lasts=search_tuning.DOWNTIME_NS,
-                delay=delay,
-            )
+            delay, lasts = search_tuning.instant_delay(family), search_tuning.DOWNTIME_NS
+            kill = Fault(unit=next(self._units), family=family, on=stall.server, at=at, lasts=lasts, delay=delay)
             for other in ongoing:  # One kill ends them all.
                 other.is_being_killed = True
             self._injector.inject(kill)

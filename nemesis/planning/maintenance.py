@@ -19,7 +19,7 @@ from splitbrain.systems.random_streams import stream
 from ..fault import Fault, Trigger
 from ..plan import Plan
 from ..sampling import log_uniform, weighted
-from ..search_tuning import DOWNTIME_NS, INSTANT_NS
+from ..search_tuning import DOWNTIME_NS, instant_delay
 from ..selection import parse
 from .parameters import Parameters
 
@@ -65,7 +65,7 @@ def _operations(test: Parameters, stops: Sequence[str], ids: Iterator[int]) -> I
             stop = random.choice(stops)
             wait = int(log_uniform(random, *STOP_DELAY_RANGE_NS))
             trigger = Trigger(moment="start", follows=unit, after=at, wait=wait)
-            disk_stall = INSTANT_NS if stop == "power" else 0
+            disk_stall = instant_delay(stop)
             yield Fault(unit=next(ids), family=stop, on=f"unit:{unit}", at=trigger, lasts=DOWNTIME_NS, delay=disk_stall)
 
 

@@ -22,7 +22,7 @@ from typing import Final
 from splitbrain.nemesis import search_tuning
 from splitbrain.nemesis.cluster.leader_inference import is_leader, likely_leader
 from splitbrain.nemesis.family import KILLS
-from splitbrain.nemesis.fault import Unit
+from splitbrain.nemesis.fault import Family, Unit
 from splitbrain.nemesis.injection.packet_count import PacketCount
 from splitbrain.nemesis.plan import Plan
 from splitbrain.nemesis.scene import DepartureFault, Scene
@@ -325,10 +325,9 @@ class ChurnController(SteppedController):
         """Inject the scene's restart if all servers are running. The fault model counts one as down until it serves."""
         target = {"nobody": "", "survivor": survivor, "absent": returning, "all": "all"}[scene.restarts]
         if target and self._are_all_running():
-            family, delay = ("power", search_tuning.INSTANT_NS) if scene.loses_power else ("kill", 0)
-            self._last_restart = self._inject(
-                family=family, on=target, delay=delay, lasts=search_tuning.QUICK_RESTART_NS
-            )
+            family: Family = "power" if scene.loses_power else "kill"
+            delay, lasts = search_tuning.instant_delay(family), search_tuning.QUICK_RESTART_NS
+            self._last_restart = self._inject(family=family, on=target, delay=delay, lasts=lasts)
 
     def _upgrade_share(self, progress: float) -> Attempt:
         """Upgrade the servers that are due. Each mix of versions gets an equal share of the run, from one new on."""

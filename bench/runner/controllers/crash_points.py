@@ -35,6 +35,7 @@ from splitbrain.nemesis.search_tuning import (
     RUSH_REQUESTS,
     STUCK_AFTER_NS,
     TIME_SKIP_NS,
+    instant_delay,
 )
 from splitbrain.support.units import SECOND
 from splitbrain.systems.random_streams import stream
@@ -215,12 +216,7 @@ class CrashPointController(SteppedController):
     def _oversleep(self) -> Steps:
         """In a control run, skip all the time while a server is down, so that all its data is old when it starts."""
         fault_type = self._aim.at_changes or "power"  # the fault type used at crash points before file changes
-        self._inject(
-            family=fault_type,
-            on=self._likely_leader(),
-            delay=INSTANT_NS if fault_type == "power" else 0,
-            lasts=2 * DOWNTIME_NS,
-        )
+        self._stop(fault_type, self._likely_leader(), lasts=2 * DOWNTIME_NS)
         yield from self._sleep(DOWNTIME_NS)
         self._inject(family="idle", delay=TIME_SKIP_NS * self._aim.moves.count("oversleep"), lasts=DOWNTIME_NS)
         yield from self._sleep(SECOND)
@@ -238,7 +234,7 @@ class CrashPointController(SteppedController):
 
     def _blackout(self) -> Steps:
         """Cut the power at an arbitrary moment, which exposes a server that never syncs."""
-        self._inject(family="power", delay=INSTANT_NS, lasts=DOWNTIME_NS)
+        self._stop("power", "all")
         yield from self._sleep(2 * DOWNTIME_NS)
         self.selector.is_held = False
 
@@ -314,9 +310,11 @@ class CrashPointController(SteppedController):
             yield from self._await_recovery()
 
     def _stop_targets_of(self, fault_id: int, family: Family) -> Steps:
-        disk_stall = INSTANT_NS if family == "power" else 0
-        self._inject(family=family, on=f"unit:{fault_id}", delay=disk_stall, lasts=DOWNTIME_NS)
+        self._stop(family, f"unit:{fault_id}")
         yield from self._sleep(2 * DOWNTIME_NS)
+
+    def _stop(self, family: Family, on: str, lasts: int = DOWNTIME_NS) -> None:
+        self._inject(family=family, on=on, delay=instant_delay(family), lasts=lasts)
 
     def _overlap_with_requests(self, fault_id: int) -> Steps:
         """Send requests as a fault starts, and wait for its end. Clients then read all keys."""
