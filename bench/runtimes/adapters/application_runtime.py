@@ -159,7 +159,7 @@ class ApplicationRuntime(AdapterRuntime):
         # If the application has never served, only a control run can show whether the kills are the cause.
         if self._first_start.kills and not self._has_successful_operation:
             self._needs_start_control = True
-        self._await_busy_faults()
+        self._await_busy_faults()  # Unlike for other systems, the faults end before the servers are polled.
         super()._heal()
 
     def _run_checks(self, checks: Sequence[Check]) -> tuple[Finding, ...]:
