@@ -20,6 +20,7 @@ from ..events.schema import ESSENTIAL, IMPORTANT, PENDING_TIMERS, RELEVANT, Even
 from ..events.state import field_changes
 from ..events.values import has_key
 from .index import Index, has_content
+from .selection import behavior_of, last_of_each
 from .stalled_nodes import STOPPED, status_after
 
 MAX_PER_RULE: Final = 4
@@ -171,7 +172,7 @@ def _last_state_changes(index: Index, start: Event, failure: Event, involved: Se
             rank = ESSENTIAL if len(shown) <= MAX_PER_RULE else IMPORTANT
             yield Choice(_distinct(changes)[-2:], RELEVANT, "state change of an involved server")
         for event in last:
-            kind = applying_line(event, context.functions, ()) or _behavior(event)
+            kind = applying_line(event, context.functions, ()) or behavior_of(event)
             yield Choice([event], RELEVANT if kind in shown else rank, "last state change of a server")
             shown.add(kind)
 
@@ -271,13 +272,9 @@ def _last_of_each_type(events: Sequence[Event]) -> list[Event]:
 
 def _distinct(events: Iterable[Event]) -> list[Event]:
     """Return the last event with each behavior, in order."""
-    return sorted({_behavior(event): event for event in events}.values(), key=lambda event: event.id)
+    return last_of_each(list(events), behavior_of)
 
 
 def _repetition_key(event: Event) -> Hashable:
     """Return a key that is equal for events on the same link, with the same message type and executed lines."""
-    return event.sender, event.node, _behavior(event)
-
-
-def _behavior(event: Event) -> Hashable:
-    return event.kind, event.message.type if event.message else event.text, event.code
+    return event.sender, event.node, behavior_of(event)
