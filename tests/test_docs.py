@@ -17,6 +17,7 @@ from splitbrain import check
 from splitbrain.bench.cli.campaign_file import read
 from splitbrain.bench.definition.catalogue import PROGRAMS, SYSTEMS, system
 from splitbrain.bench.definition.keywords import KEYWORD_OF_FIELD
+from splitbrain.bench.runner.preparation import prepare
 from splitbrain.checkers.models import NAMES
 from splitbrain.nemesis.family import FAMILIES
 from splitbrain.nemesis.fault import TriggerEvent
@@ -87,6 +88,16 @@ def test_the_documented_campaign_file_loads(tmp_path: Path) -> None:
     (example,) = re.findall(r"```toml\n(.*?)```", (ROOT / "docs/reference/campaigns.md").read_text(), flags=re.DOTALL)
     (tmp_path / "campaign.toml").write_text(example)
     assert len(read(tmp_path / "campaign.toml").tests) == 9
+
+
+def test_the_documented_cluster_file_plans_pauses_over_ssh(tmp_path: Path) -> None:
+    (example,) = re.findall(r"```toml\n(.*?)```", (ROOT / "docs/reference/clusters.md").read_text(), flags=re.DOTALL)
+    (file := tmp_path / "staging.toml").write_text(example)
+    prepared = prepare(splitbrain.Test(system=str(file), seed=1))  # This contacts no server.
+    assert {fault.family for fault in prepared.plan.faults} == {"pause"}
+    assert prepared.system.servers == 3
+    assert prepared.system.cluster is not None
+    assert prepared.system.cluster.commands["pause"] == "ssh {host} sudo -n systemctl kill -s STOP etcd.service"
 
 
 def test_the_model_in_the_docs_allows_only_one_withdrawal() -> None:

@@ -40,7 +40,7 @@ def test_the_nodes_tutorial_builds_the_template(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.long_except("readme", "explore", "liveness")
+@pytest.mark.long_except("readme", "explore", "liveness", "json", "workloads", "inference", "services")
 @pytest.mark.sample
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("name", SESSIONS)
@@ -96,6 +96,10 @@ def test_tutorial_transcripts_match_the_text() -> None:
         ),
         ("tutorial/nodes.md", ("VALID", "INVALID  stale read", r"  > c\d +read", "20 passed", ".*monotonic-versions")),
         ("how-to/campaigns.md", (".*paxos: stale read", "3 new", "sharded +lost write")),
+        ("reference/json.md", ("invalid, duplicate append",)),
+        ("reference/workloads.md", ("cas x", "write x", "read x")),
+        ("reference/inference.md", ("VALID .*1 unknown outcome", "  Read as .*504=info")),
+        ("reference/services.md", ("invalid",)),
         ("how-to/liveness.md", (".*PutOk ×20 +no change", ".*acks={}", "INVALID  liveness")),
         (
             "how-to/failures.md",

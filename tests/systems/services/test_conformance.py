@@ -1,4 +1,4 @@
-"""The simulated kernel behaves as this machine does, or refuses; the README of services says which of the two."""
+"""The simulated kernel behaves as this machine does, or refuses; the manual says which of the two."""
 
 import json
 import re
@@ -16,7 +16,39 @@ from asked_service import simulated
 from splitbrain import ContractError
 
 MANUAL = (Path(__file__).parents[3] / "docs/reference/services.md").read_text()
-ROWS = MANUAL.partition("| feature | status | example |\n|---|---|---|\n")[2].partition("\n\n")[0].split("\n")
+SIMULATED = {
+    "clocks and dates, from 2026 on": "datetime.datetime.now(datetime.UTC).year == 2026",
+    "`time.sleep`, which blocks its thread": "round(-time.monotonic() + (time.sleep(3) or time.monotonic())) == 3",
+    "`random`, `uuid`, `secrets`, `os.urandom`": "uuid.uuid4() != uuid.uuid4()",
+    "server host names": 'socket.gethostbyname("s2") == "10.0.0.2"',
+    "TCP with streams, protocols, `sock_*` and `add_reader`": 'await asyncio.open_connection("s2", port)',
+    "blocking sockets, `select`, `poll`, `epoll`, `selectors`": (
+        'select.select([], [socket.create_connection(("s2", port))], [])[1]'
+    ),
+    "UDP": 'socket.socket(type=socket.SOCK_DGRAM).sendto(b"hi", ("s2", port)) == 2',
+    "unix sockets, socket pairs, pipes": 'await asyncio.start_unix_server(print, directory + "/socket")',
+    "`os` and `fcntl` on sockets and pipes": "stat.S_ISFIFO(os.fstat(os.dup(os.pipe()[0])).st_mode)",
+    "threads, locks, queues, executors": "not await asyncio.to_thread(threading.Event().wait, 5)",
+    "signals that a server sends to itself": (
+        "(signal.signal(signal.SIGTERM, print), signal.raise_signal(signal.SIGTERM))"
+    ),
+    "files in `directory`, with timestamps": "time.gmtime(os.stat(directory).st_mtime)[:3] == (2026, 1, 1)",
+    "`tempfile`": "os.listdir(tempfile.gettempdir()) == []",
+    "SQLite": 'sqlite3.connect(directory + "/db").execute("select date()").fetchone() == ("2026-01-01",)',
+    "host name, environment, working directory": 'platform.node() == "s1"',
+}
+REFUSED = {
+    "other processes": 'subprocess.run(["true"])',
+    "hosts outside the cluster": 'socket.gethostbyname("db.example")',
+    "writing outside `directory` and the temporary directory": 'open("state.json", "w")',
+    "raw sockets": "socket.socket(type=socket.SOCK_RAW)",
+    "TLS on blocking sockets": "ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).wrap_socket(socket.socket())",
+    "terminals and other real files in a selector": "select.select([0], [], [], 0)",
+    "`epoll` with `EPOLLET` or `EPOLLONESHOT`, as in Trio": "select.epoll().register(socket.socket(), select.EPOLLET)",
+    "`os.eventfd`, `os.dup2`": "os.eventfd(0)",
+    "signals from timers": "signal.alarm(0)",
+}
+"""An expression for each feature in the manual's table of calls."""
 
 KNOWN = {
     "ssl_(match_failed|verified|verify_failed)": "simulated TLS checks no certificates",
@@ -33,15 +65,23 @@ def compare_with_kernel(*suites: str) -> list[list[str]]:
     return [json.loads(line) for line in done.stdout.splitlines()]
 
 
-@pytest.mark.parametrize("row", ROWS, ids=lambda row: row.split("|")[1].strip())
-def test_the_table_of_the_manual_is_true(row: str) -> None:
-    _, status, example = row.strip("| `").split(" | ")
+def test_each_feature_in_the_manual_has_an_expression() -> None:
+    table = MANUAL.partition("| subject | simulated | refused |\n|---|---|---|\n")[2].partition("\n\n")[0]
+    rows = [line.split("|")[2:4] for line in table.splitlines()]
+    for column, features in zip(zip(*rows, strict=True), (SIMULATED, REFUSED), strict=True):
+        assert {name.strip() for cell in column for name in cell.split(";")} - {""} == features.keys()
+
+
+@pytest.mark.parametrize("feature", SIMULATED)
+def test_simulated_features(feature: str) -> None:
     with simulated(called_service.system) as asked:
-        if status == "simulated":
-            assert asked.ask("evaluate", "s1", example.strip("`")) is True
-        else:
-            with pytest.raises(ContractError, match="which is not simulated"):
-                asked.ask("evaluate", "s1", example.strip("`"))
+        assert asked.ask("evaluate", "s1", SIMULATED[feature]) is True
+
+
+@pytest.mark.parametrize("feature", REFUSED)
+def test_refused_features(feature: str) -> None:
+    with simulated(called_service.system) as asked, pytest.raises(ContractError, match="which is not simulated"):
+        asked.ask("evaluate", "s1", REFUSED[feature])
 
 
 @on_linux
