@@ -37,6 +37,9 @@ from splitbrain.systems.external.declare import MINORITY
 DOCS = Path(__file__).resolve().parent
 PART = re.compile(r"(<!-- generated: (\w+) -->\n).*?(<!-- end -->)", re.DOTALL)
 BOUNDS = re.compile(r"\s*\[(\d+<=)?x[<>]=?\d+\]|; (\d+<=)?x[<>]=?\d+(?=\])")
+EXAMPLE = re.compile(r"^>>> .*(?:\n.+)*", re.MULTILINE)
+REFERENCE = re.compile(r"docs/reference/(\w+\.md#([\w-]+))")
+AS_FOR_EXTERNAL = "As for `external`."
 OPTION_KEYWORDS = {KEYWORD_OF_FIELD.get(name, name) for name, option in OPTIONS.items() if option.help}
 
 IN_FULL = {
@@ -44,12 +47,14 @@ IN_FULL = {
     "Describe a test": ("Test", "Request", "Fault", "Trigger"),
     "Declare a system": ("store", "Response", "Tls", "service", "external", "Tolerance"),
     "Write a protocol": (
-        *("System", "Deployment", "FaultModel", "Node", "ClientNode", "Context", "Storage", "Message", "Monitor"),
-        "Bug",
-        "Knob",
+        *("Message", "Node", "Storage", "ClientNode", "Context"),
+        *("Deployment", "FaultModel", "Bug", "System", "Monitor", "Knob"),
     ),
 }
-"""The names that users write most, unless they have their own page. The other public names are only listed."""
+"""The names that users write most, unless they have their own page. The other public names are only listed.
+
+Each docstring has a doctest, which may use the variables of the earlier ones in its chapter.
+"""
 
 INTERFACES = ("Node", "ClientNode", "Context", "Storage", "Message", "Monitor")
 """The classes that users implement or receive. Their members are listed instead of their arguments."""
@@ -118,13 +123,15 @@ def api() -> str:
         for name in names:
             value = getattr(splitbrain, name)
             description = _prose(value.__doc__).partition("\nArgs:\n")[0].strip()
+            description = EXAMPLE.sub(r"```pycon\n\g<0>\n```", description)
             sections += [f"### {name}", description, _members(value) if name in INTERFACES else _arguments(value)]
     shown = {name for names in IN_FULL.values() for name in names}
     rows: dict[str, list[str]] = {subject: [] for subject in SUBJECTS.values()}
     for name in sorted(splitbrain._HOME.keys() - shown - {"Database"}, key=lambda name: (name.lower(), name)):
         rows[SUBJECTS[splitbrain._HOME[name].partition(".")[0]]].append(f"`{name}`")
     others = _table(("subject", "names"), [(subject, ", ".join(names)) for subject, names in rows.items()])
-    return "\n\n".join(filter(None, [*sections, "## Other names", others]))
+    text = "\n\n".join(filter(None, [*sections, "## Other names", others]))
+    return REFERENCE.sub(lambda path: f"[{path[2].replace('-', ' ')}]({path[1]})", text)
 
 
 def faults() -> str:
@@ -242,27 +249,42 @@ def _accepts(fault: str, names: Sequence[str], settings: dict[str, Any]) -> bool
 
 
 def _arguments(value: Callable[..., object]) -> str:
-    """A table of the arguments, with the type, the default and the meaning of each. Options are only named."""
+    """A table of the arguments. Those that `splitbrain run` or `external` describes are only named."""
+    rows = _argument_rows(value)
+    of_external = _argument_rows(splitbrain.external)
+    options = [name for name in rows if value is splitbrain.Test and name in OPTION_KEYWORDS and not rows[name][-1]]
+    shared = [name for name, row in rows.items() if row[-1] == AS_FOR_EXTERNAL and row[:-1] == of_external[name][:-1]]
+    own = [(f"`{name}`", *row) for name, row in rows.items() if name not in (*options, *shared)]
+    notes = []
+    if options:
+        notes.append(f"The other arguments are [options of `run`](commands.md#run): {_names(options)}.")
+    if shared:
+        notes.append(f"Shared with [`external`](#external): {_names(shared)}.")
+    if inspect.isfunction(value) and (keywords := inspect.getfullargspec(value).kwonlyargs):
+        notes.append(f"Keyword-only from `{keywords[0]}` on.")
+    return f"{_table(('argument', 'type', 'default', 'meaning'), own)}\n\n{' '.join(notes)}".strip()
+
+
+def _argument_rows(value: Callable[..., object]) -> dict[str, tuple[str, str, str]]:
+    """The type, default and meaning of each argument. A default of None is not repeated in the type."""
     types, meanings = _written_types(value), _meanings(value)
     omitted = {*KEYWORD_OF_FIELD, *INTERNAL_FIELDS.get(value.__name__, ())}  # Former names and internal fields.
-    rows, options = [], []
+    rows = {}
     for name, parameter in inspect.signature(value).parameters.items():
         if name in omitted or name.startswith("_"):
             continue
-        if value is splitbrain.Test and name in OPTION_KEYWORDS and name not in meanings:
-            options.append(f"`{name}`")
-            continue
-        meaning, default = meanings.get(name, ""), _default(parameter, types[name])
+        meaning = meanings.get(name, "")
         if parameter.kind is parameter.VAR_KEYWORD:
-            rows.append((f"`**{name}`", "", "", meaning))
-        else:
-            by_name = " (keyword)" if parameter.kind is parameter.KEYWORD_ONLY and inspect.isfunction(value) else ""
-            alternatives = " or ".join(f"`{each}`" for each in _union_members(ast.parse(types[name], mode="eval").body))
-            rows.append((f"`{name}`{by_name}", alternatives, default, meaning))
-    table = _table(("argument", "type", "default", "meaning"), rows)
-    if not options:
-        return table
-    return f"{table}\n\nThe other arguments are [options of `run`](commands.md#run): {', '.join(options)}."
+            rows[f"**{name}"] = ("", "", meaning)
+            continue
+        members = _union_members(ast.parse(types[name], mode="eval").body)
+        shown = (f"`{each}`" for each in members if each != "None" or parameter.default is not None)
+        rows[name] = (" or ".join(shown), _default(parameter, types[name]), meaning)
+    return rows
+
+
+def _names(names: Iterable[str]) -> str:
+    return ", ".join(f"`{name}`" for name in names)
 
 
 def _union_members(annotation: ast.expr) -> list[str]:
@@ -297,7 +319,8 @@ def _written_types(value: Any) -> dict[str, str]:
             arguments = (each for each in ast.walk(node.args) if isinstance(each, ast.arg))
             types |= {each.arg: ast.unparse(each.annotation) for each in arguments if each.annotation}
         elif isinstance(node, ast.AnnAssign) and inspect.isclass(value):
-            types[ast.unparse(node.target)] = ast.unparse(node.annotation)
+            # A field precedes any local variable of the same name.
+            types.setdefault(ast.unparse(node.target), ast.unparse(node.annotation))
     return {name: written.strip("'") for name, written in types.items()}
 
 
@@ -324,7 +347,7 @@ def _some_of(flags: Sequence[str], chosen: Sequence[str]) -> str:
     """The chosen flags, or the exceptions if that is shorter."""
     others = [flag for flag in flags if flag not in chosen]
     start, listed = ("all other options except ", others) if 0 < len(others) < len(chosen) else ("", chosen)
-    return start + ", ".join(f"`{flag}`" for flag in listed)
+    return start + _names(listed)
 
 
 def _prose(text: str) -> str:

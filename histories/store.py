@@ -34,15 +34,18 @@ def load(
 ) -> History:
     """Load a history from a file or a run directory.
 
-    The history's `reading` says how the file was interpreted, and its `warnings` say what was omitted, reordered or
-    ambiguous. A file that cannot be read raises HistoryError, with the path, the line and the reason. A bad argument
-    raises UsageError.
+    >>> result = run("raft", seed=1, time="1s", directory="my-run")
+    >>> load("my-run").operations == result.history.operations
+    True
+
+    The history's `reading` says how the file was interpreted, and its `warnings` what was omitted, reordered or
+    ambiguous. Raises HistoryError for an unreadable file, and UsageError for a bad argument.
 
     Args:
         path: The file or the run directory. `-` is standard input.
-        format: The name of the format. By default it is detected from the content.
-        fields: The field mapping, as in `"client=worker,input=args.value"`, or as a mapping.
-        answers: The meaning of status and response strings, as in `"N/A=null"`, or as a mapping.
+        format: The format's name. By default it is detected.
+        fields: As for `check`.
+        answers: As for `check`.
     """
     try:
         options = parse(fields, answers)

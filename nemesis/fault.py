@@ -46,21 +46,23 @@ TRIGGER_TIME_FIELDS: Final = ("after", "wait")
 
 
 class Trigger(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_fields=True):
-    """An event that begins or ends a fault: `Trigger(moment="role", type="leader", n=2)` is the second election.
+    """An event that begins or ends a fault. This one kills the first leader as soon as it is elected:
 
-    The fault reference lists the events, and what `type` selects for each of them.
+    >>> election = Trigger(moment="role", type="leader")
+    >>> kill = Fault(family="kill", on="trigger", at=election, lasts="200ms")
+    >>> run("raft", time="2s", faults=[kill]).record.effects[0].count
+    1
 
     Args:
-        moment: The kind of event, such as `invoke`, `role`, `after_send` or `sync_done`.
+        moment: The kind of event: see docs/reference/faults.md#triggers.
         type: Counts only events of this operation, role, message class or crash point. Empty counts all.
         n: The trigger fires at the n-th matching event.
         after: Events before this time do not count.
         node: Counts only events at these nodes: comma-separated names, `primaries` (the current leaders), `followers`,
             `role:NAME`, `unit:3` (the servers that fault 3 hit), `others:3` or `rest:3`. Empty counts all.
-        follows: The number of another fault. Only events after its start count. The events `start` and `stop` are the
-            start and the end of that fault.
-        wait: The time between the event and the start of the fault. The events `outage`, `failover` and `return` use
-            only this field and `follows`.
+        follows: The number of another fault. Only events after its start count.
+        wait: The delay between the event and the fault. The events `outage`, `failover` and `return` use only this
+            field and `follows`.
     """
 
     moment: TriggerEvent
@@ -84,19 +86,20 @@ class Trigger(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknow
 
 
 class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_fields=True):
-    """One entry in a fault schedule: `Fault(family="kill", on="leader", at="1s", lasts="2s")`.
+    """One entry in a fault schedule. Its targets are chosen when it begins.
 
-    A fault's targets are chosen only when it begins. Pass times as `"3s"` or as a timedelta; the fields then hold
-    nanoseconds. The fault reference lists the types, targets and shapes.
+    >>> kill = Fault(family="kill", on="s2", at="1s", lasts="200ms")
+    >>> run("raft", time="2s", faults=[kill]).record.effects[0].targets
+    ('s2',)
 
     Args:
-        unit: The number of the fault, from 0. By default it is the fault's position in the schedule.
-        family: The fault type, such as `partition` or `kill`.
-        at: When the fault begins: a time since the start, or a trigger.
-        lasts: How long the fault lasts, unless `until` ends it earlier.
-        on: The target servers, such as `one`, `leader` or `s1,s2`. `A > B` selects the links from A to B.
-        shape: For a partition, which links are cut. For message and packet faults, `requests`, `replies` or `servers`;
-            empty means all traffic. For clock faults, `ahead` or `behind`; empty means either.
+        unit: The fault's number. By default, its position in the schedule, from 0.
+        family: The fault type: see docs/reference/faults.md#all-faults.
+        at: When it begins: a time since the start, or a trigger.
+        lasts: Its duration, unless `until` ends it earlier.
+        on: The servers or links: see docs/reference/faults.md#targets.
+        shape: For a partition, see docs/reference/faults.md#shapes. For message and packet faults, `requests`,
+            `replies` or `servers`; for clock faults, `ahead` or `behind`. Empty means any.
         rate: The probability for each message or packet. For `clock.drift`, the maximum error (0.01 is one percent).
             For `cpu.slow`, the fraction of time in which a server is stopped. For `links.hold`, the fraction of
             connections (0 means all). For `power` in the simulator, 1 loses all unsynced data.
@@ -109,15 +112,14 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_
         type: Limits a message fault to one message class. For `admin`, the name of the operation; empty chooses one.
             For a request fault, a prefix of the request, such as `POST /orders`; `*` chooses one.
         until: A trigger that ends the fault.
-        by: The time at which the fault ends at the latest, and after which its trigger no longer fires. 0 means the end
-            of fault injection.
-        outage: Whether the fault is an outage. An outage begins once clients are served, postpones the other faults,
-            and ends after a failover, or after `lasts` at the latest.
-        linger: The minimum time that an outage continues after the failover. With 0, it continues for all of `lasts`.
-        timeout: A longer timeout for the operations that are invoked during the fault. For `patient-clients`, every
-            second client waits this long, and no response is required.
-        reject: Whether a partition refuses and resets TCP connections, like a firewall's REJECT rule, instead of
-            silently dropping their packets. Only for external programs.
+        by: Its latest end, after which its trigger no longer fires. 0 means the end of fault injection.
+        outage: Whether it is an outage, which begins once clients are served, postpones other faults, and ends after a
+            failover or `lasts`.
+        linger: The minimum time that an outage continues after the failover. 0 means all of `lasts`.
+        timeout: A longer timeout for operations invoked during the fault. For `patient-clients`, every second client
+            waits this long, and no response is required.
+        reject: Whether a partition refuses and resets the TCP connections of external programs, instead of dropping
+            their packets.
     """
 
     unit: int = UNNUMBERED

@@ -18,16 +18,18 @@ MAX_VALUE: Final = 2**63 - 1
 
 @dataclass(frozen=True)
 class Knob:
-    """An integer setting, and the range in which the system must work: `Knob(default=1000, low=1, high=1000)`.
+    """An integer setting, and the range in which the system must work. Searches and campaigns vary it in most runs, and
+    favor low values. `-o NAME=VALUE` sets it for all runs.
 
-    Searches and campaigns vary it in most runs, and favor low values. `-o NAME=VALUE` sets it for all runs.
+    >>> from splitbrain.systems import raft
+    >>> raft.system.knobs["compact_after"]
+    Knob(default=6, low=1, high=64, off=None)
 
     Args:
         default: The value in all other runs.
         low: The smallest value, which is 0 or more.
         high: The largest value.
-        off: A value outside the range that turns the feature off, such as -1. It is never drawn, but `-o` and
-            `default` accept it.
+        off: A value outside the range that turns the feature off. It is never drawn, but `-o` and `default` accept it.
     """
 
     default: int

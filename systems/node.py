@@ -27,6 +27,10 @@ from splitbrain.histories.operation import Outcome, Value
 class Message(msgspec.Struct, frozen=True, array_like=True, tag=True, gc=False):
     """The base class for messages and stored records.
 
+    >>> class Ticket(Message):
+    ...     op: int
+    ...     number: int = 0
+
     Fields may be int (64-bit), float, bool, None, str, bytes, other messages, or tuples of these. A `Message` field
     holds any message, and a `Value` field any plain value. Mutable types are rejected at startup, because sender and
     receiver would share them.
@@ -36,8 +40,15 @@ class Message(msgspec.Struct, frozen=True, array_like=True, tag=True, gc=False):
 class Storage(Protocol):
     """A node's durable key-value store. Keys are strings, and values have the same types as message fields.
 
-    It has the methods `get(key, default)`, `put(key, value)`, `delete(key)`, `keys(prefix)` and `sync()`. Writes are
-    visible immediately, but are only guaranteed to survive a kill after `sync` completes.
+    >>> class DurableServer(Server):
+    ...     def on_Ticket(self, ctx, src, msg: Ticket):
+    ...         self.last = ctx.storage.get("last", 0)
+    ...         super().on_Ticket(ctx, src, msg)
+    ...         ctx.storage.put("last", self.last)
+    ...         ctx.storage.sync()
+
+    It also has `delete(key)` and `keys(prefix)`. Writes are visible immediately, but are only guaranteed to survive a
+    kill after `sync` completes.
     """
 
     def get(self, key: str, default: object = None) -> object: ...
@@ -48,7 +59,16 @@ class Storage(Protocol):
 
 
 class Context(Protocol):
-    """A handler's access to messages, timers and storage. Valid only during the handler it was passed to."""
+    """A handler's access to messages, timers and storage. Valid only during the handler it was passed to.
+
+    >>> class RetryingClient(Client):
+    ...     def on_invoke(self, ctx, op):
+    ...         super().on_invoke(ctx, op)
+    ...         ctx.set_timer("retry", SECOND // 10)
+    ...     def on_timer_retry(self, ctx):
+    ...         if self.op:
+    ...             self.on_invoke(ctx, self.op)
+    """
 
     @property
     def id(self) -> str:
@@ -111,9 +131,14 @@ class Context(Protocol):
 class Node:
     """The base class for protocol nodes: single-threaded state machines that react to messages and timers.
 
-    Define `on_Ping(self, ctx, src, msg)` to handle the message class `Ping`, and `on_timer_retry(self, ctx, *args)` to
-    handle the timer `retry`. Each handler runs to completion before the next begins. Use `ctx` for all communication,
-    time and randomness, and do not start threads. Keep state in picklable attributes, and never store `ctx`.
+    >>> class Server(Node):
+    ...     last = 0
+    ...     def on_Ticket(self, ctx, src, msg: Ticket):
+    ...         self.last += 1
+    ...         ctx.send(src, Ticket(msg.op, self.last))
+
+    Each handler runs to completion before the next begins. Keep state in picklable attributes, never store `ctx`, and
+    see docs/reference/nodes.md#determinism.
     """
 
     subnodes: Mapping[str, "Node"] = {}
@@ -133,7 +158,18 @@ class Node:
 
 
 class ClientNode(Node):
-    """A node that performs the workload's operations, one at a time."""
+    """A node that performs the workload's operations, one at a time.
+
+    >>> class Client(ClientNode):
+    ...     op = None
+    ...     def on_invoke(self, ctx, op):
+    ...         self.op = op
+    ...         ctx.send("s1", Ticket(op.operation))
+    ...     def on_Ticket(self, ctx, src, msg: Ticket):
+    ...         if self.op and msg.op == self.op.operation:
+    ...             ctx.complete(self.op, "ok", msg.number)
+    ...             self.op = None
+    """
 
     def on_invoke(self, ctx: Context, op: Invocation) -> None:
         """Begin the operation; call `ctx.complete(op, …)` from this or a later handler."""

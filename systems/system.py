@@ -54,37 +54,36 @@ def one_or_minority(servers: int) -> int:
 
 @dataclass(frozen=True)
 class Tolerance:
-    """The faults that one group of servers must tolerate: `Tolerance(kill=1, pause=1)`.
+    """The faults that one group of servers must tolerate. The default faults stay within it.
 
-    The default faults stay within the tolerance. Instead of a number of servers you can pass a function of the group's
-    size, as in `crash=minority`. Servers that are crashed, removed or without a disk also count as killed, so `kill`
-    must allow them too.
+    >>> Tolerance(kill=minority, pause=1).among(servers=5).kill
+    2
+
+    Servers that are crashed, removed or without a disk also count as killed, so `kill` must allow them too.
 
     Args:
-        kill: Number of servers that may be down at the same time, and restart later.
-        pause: Number of servers that may be paused at the same time.
+        kill: Servers that may be down at once, and restart later.
+        pause: Servers that may be paused at once.
         cut: Whether partitions are allowed, and lost, delayed, duplicated and reordered messages.
-        crash: Number of servers that may stop permanently. A server that has lost its disk counts as one of them.
-        lose: Number of disks that may be lost in a run. If the fault model has `spare_disk`, the number that may be
-            lost at the same time.
-        reorder: Whether a kill may keep any subset of the unsynced writes. Otherwise it keeps only a prefix. For a
-            simulated database it allows the fault `disk.reorder`, and lets each power failure leave zeros instead of
-            any appended data, and reorder directory updates, as Btrfs does.
-        torn: Whether the last write that survives a kill may be incomplete. For a simulated database it allows the
-            fault `disk.torn`. Its fault `power` tears writes even without this.
+        crash: Servers that may stop permanently, including those that have lost their disk.
+        lose: Disks that may be lost in a run, or at once if the fault model has `spare_disk`.
+        reorder: Whether a kill may keep any subset of the unsynced writes, instead of a prefix. For a simulated
+            database, it allows `disk.reorder` and more damage: see docs/reference/disks.md#what-a-power-failure-leaves.
+        torn: Whether the last write that survives a kill may be incomplete. For a simulated database, it allows
+            `disk.torn`; `power` tears writes even without it.
         drift: How much faster or slower clocks may run. 0.01 is one percent.
         jump: How far clocks may jump, in nanoseconds.
-        power: For databases, the number of servers that may lose power at the same time. It may exceed `kill`.
-        away: Number of servers that may be down while the others still serve clients. This is tested after fault
-            injection, when `FaultModel.repair` has passed. `crash` implies this guarantee.
-        members: Number of servers that may be removed from the cluster at the same time.
-        zeros: Whether a simulated power failure may leave zeros at the end of a file instead of an unsynced append, as
-            ext4 does. Turn it off for a server that would then need manual repair.
+        power: Database servers that may lose power at once. It may exceed `kill`.
+        away: Servers that may be down while the others serve clients, as tested `FaultModel.repair` after fault
+            injection. `crash` implies this.
+        members: Servers that may be removed from the cluster at once.
+        zeros: Whether a simulated power failure may leave zeros instead of an unsynced append, as ext4 does. Turn it
+            off if they need manual repair.
         deploy: Whether external servers may be shut down gracefully, one at a time. `kill` implies this.
-        watchdog: Whether an external server may exit by design while the fault `power` blocks its sync. If this is
-            None, such an exit is inconclusive in a crash-point search, and a crash in any other run.
-        expiry: Whether a lease, deadline or TTL of an external server expires by design. A failure that skipped time
-            causes is ignored if this is True, counts if it is False, and is inconclusive if it is None.
+        watchdog: Whether an external server may exit by design while `power` blocks its sync: see
+            docs/reference/results.md#disk-stalls.
+        expiry: Whether an external server's leases, deadlines or TTLs expire by design: see
+            docs/reference/results.md#skipped-time.
     """
 
     kill: Share = 0
@@ -124,25 +123,24 @@ class Tolerance:
 
 @dataclass(frozen=True)
 class FaultModel:
-    """The faults that a system must tolerate. The default random faults stay within this model.
+    """The faults that a system must tolerate. The default faults stay within it. Times may be strings, or nanoseconds.
 
-    Example: `FaultModel({"server": Tolerance(kill=1)}, liveness="5s", note="a majority must be up")`. Times are strings
-    such as `"5s"`, or nanoseconds. Most systems need only these three arguments.
+    >>> fault_model = FaultModel({"server": Tolerance(kill=1)}, liveness="5s", note="the disk must survive")
 
     Args:
         groups: The `Tolerance` of each server group. Clients are never killed or paused; only their links fail.
-        liveness: The time after fault injection within which new operations must complete. None disables this check.
-        note: One sentence on what the system does not tolerate.
+        liveness: As for `external`.
+        note: As for `external`.
         spare: Given the live servers and one name, returns whether that server may lose its memory now. If not, the
             kill is downgraded.
         fifo: Whether links preserve message order.
         spare_disk: Like `spare`, for the server's disk.
         reliable: Whether links between live nodes never lose or duplicate messages. A partition then buffers them.
         leaders: Whether `role` can return "leader" or "primary". The default faults then target those servers.
-        admin: Administrative operations, such as moving a shard, each with a function that generates its input. They
-            are sent to the deployment's `admin` node one at a time, and recorded as faults rather than operations.
+        admin: Administrative operations, each with a function that generates its input. The `admin` node performs them
+            one at a time, and they are recorded as faults.
         foreign: Whether the servers are external programs, which rules out message faults and internal triggers.
-        tempo: A multiplier for fault durations, for systems that detect faults more slowly than the bundled ones.
+        tempo: As for `external`.
         excerpt: Extracts the state that `spare`, `spare_disk` and `admin` receive instead of the node. It must return
             plain data (scalars, tuples, msgspec structs) of its annotated type. In remote mode, `excerpt` is required
             if any of those three is set.
@@ -155,8 +153,7 @@ class FaultModel:
         retries: Whether clients retry until they get a response. `liveness` then also covers operations invoked during
             fault injection.
         repair: The time that an available system needs to restore redundancy before `Tolerance.away` applies.
-        failover: The maximum time to replace an unavailable server, which limits how long a fault waits. 0 means no
-            failover, and None means unknown.
+        failover: As for `external`. It limits how long a fault waits.
         traced: Whether the writes and syncs of external programs are visible, so that kills can target them. Set by
             Splitbrain.
         sockets: Set for simulated services. Despite `reliable` links, datagrams may be duplicated, and a kill may lose
@@ -283,13 +280,17 @@ class Platform(Protocol):
 class Deployment:
     """The nodes of one run, as returned by a system's `deploy` function.
 
+    >>> def deploy(servers, bug):
+    ...     server = Server if bug == "volatile" else DurableServer
+    ...     return Deployment({"s1": server}, {"s1": "server"}, RetryingClient)
+
     Constructors are called again at every restart, so they must hold only configuration.
 
     Args:
         servers: A constructor for each server, by name.
         groups: The fault model group of each server, by name.
         client: The constructor for clients, which are named c0, c1, and so on.
-        admin: The constructor for the `admin` node, which performs the fault model's administrative operations.
+        admin: The constructor for the node that performs `FaultModel.admin`.
         platform: The simulated runtime for nodes that need more than their `Context`.
         client_options: The system options that `client` takes as keyword arguments.
         shard_path: For a sharded system, maps a key to the path of its shard in the owning server's state, such as
@@ -328,15 +329,22 @@ class Broken:
 
 
 class Monitor(Protocol):
-    """An invariant over the internal state of simulated servers.
+    """An invariant over the internal state of simulated servers: any object with these four members.
 
-    A monitor is any object with the attributes `name`, `initial` and `events`, and the method `observe(state, event,
-    node, node_id)`. `events` is a frozenset of message classes; add `str` for timers and starts. Splitbrain calls
-    `observe` each time that a server has handled one of these events.
+    >>> class Increasing:
+    ...     name = "increasing"
+    ...     initial = 0
+    ...     events = frozenset({Ticket})  # add `str` for timers and starts
+    ...     def observe(self, state, event, node, node_id):
+    ...         return node.last if node.last > state else Broken("a number was reused")
+    >>> from dataclasses import replace
+    >>> system = replace(system, monitors=(Increasing(),))
+    >>> run(system, time="2s", faults=[kill], bug="volatile").found_by
+    ('increasing', 'unique-ids')
 
-    `observe` receives the monitor's own state, the event (a message, a timer's name or "start") and the server, which
-    it must not change. It returns the monitor's next state, or `Broken("what happened")` if the invariant is violated.
-    Each run begins with a copy of `initial` as the state, so `observe` may change the state in place.
+    `observe` runs after a server has handled one of the `events`: a message, a timer's name or "start". It returns the
+    next state, or `Broken`. It must not change the server, but may change `state`, because each run begins with a copy
+    of `initial`.
     """
 
     @property
@@ -357,10 +365,12 @@ class NamedWorkload(Protocol):
 
 @dataclass(frozen=True)
 class Bug:
-    """A planted bug: a deliberately broken variant of a system, listed in `System.bugs`.
+    """A planted bug: a deliberately broken variant of a system.
+
+    >>> volatile = Bug("volatile", "A restart resets the number.")
 
     Args:
-        name: The value for `--bug`, which is passed on to the system's `deploy`.
+        name: The value for `--bug`, which `deploy` receives.
         breaks: A one-sentence description, shown by `splitbrain list bugs`.
     """
 
@@ -370,33 +380,38 @@ class Bug:
 
 @dataclass(frozen=True, repr=False)
 class System:
-    """A system under test.
+    """A system under test. Construct it directly for Python nodes; otherwise use `store`, `service` or `external`.
 
-    Construct it directly for a protocol written as Python nodes. For other systems, use `store`, `service` or
-    `external`.
+    >>> system = System(
+    ...     "tickets", "unique numbers", deploy, fault_model, ("unique_ids",), servers=1, bugs={"volatile": volatile}
+    ... )
+    >>> kill = Fault(family="kill", at="1s", lasts="200ms")
+    >>> run(system, time="2s", faults=[kill]).grade
+    'valid'
+    >>> run(system, time="2s", faults=[kill], bug="volatile").grade
+    'invalid'
 
     Args:
-        name: The name in reports.
-        summary: A one-line description.
-        deploy: `deploy(servers, bug)` returns the nodes of a run, given the replica count and a planted bug or None.
-            It also receives each knob as a keyword argument.
+        name: As for `external`.
+        summary: As for `external`.
+        deploy: `deploy(servers, bug)` returns a run's nodes, given the replica count and a bug's name or None.
         fault_model: The faults that the system must tolerate.
         workloads: The names of the supported workloads. The first is the default.
-        servers: The default number of servers.
+        servers: As for `external`.
         monitors: Invariants over the servers' internal state.
-        bugs: The planted bugs that `--bug` can enable, by name.
+        bugs: The planted bugs, by name.
         database: The adapter, if the servers are external programs.
         program: The name of the user-supplied program, if the servers speak Maelstrom's protocol.
-        options: The settings for `-o`, each with its allowed values. The first value is the default.
+        options: As for `external`.
         defaults: Defaults for `time`, `rate`, `timeout`, `operations`, `clients` and `keys`.
         processes: An equivalent system made of programs, used instead when servers run as real processes.
-        isolation: The required isolation level, or a level for each value of the `isolation` option.
+        isolation: As for `external`.
         adapters: Adapters that replace `database` for specific workloads, by workload name.
-        cluster: The description of the servers, if they are already running.
+        cluster: The servers, if they are already running.
         own_workloads: The entries of `workloads` that were passed as objects.
         world: The former name of `mode`, with "local" for "real".
-        mode: Sets the default for `--mode`: "simulated" or "real".
-        knobs: The integer settings that searches vary, each a `Knob`, by name.
+        mode: As for `external`.
+        knobs: As for `external`. `deploy` receives them as keyword arguments.
         lab: The course kit's settings, if a kit declared the system.
     """
 

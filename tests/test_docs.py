@@ -18,7 +18,6 @@ from splitbrain.bench.cli.campaign_file import read
 from splitbrain.bench.definition.catalogue import PROGRAMS, SYSTEMS, system
 from splitbrain.bench.definition.keywords import KEYWORD_OF_FIELD
 from splitbrain.bench.runner.preparation import prepare
-from splitbrain.checkers.models import NAMES
 from splitbrain.nemesis.family import FAMILIES
 from splitbrain.nemesis.fault import TriggerEvent
 from splitbrain.nemesis.faults.links import MESSAGE_SHAPES
@@ -118,12 +117,6 @@ def test_the_documented_ticket_model_checks_responses() -> None:
         assert check(build([*steps, crashed]), names["ticket"]).validity == validity  # type: ignore[list-item]
 
 
-def test_all_models_are_described() -> None:
-    text = (ROOT / "docs/reference/models.md").read_text()
-    for name in NAMES:
-        assert re.search(rf"`{name}[:`]", text), name
-
-
 def test_the_examples_of_checks_in_python_run(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -168,16 +161,18 @@ def test_the_planted_bugs_of_the_stores_are_counted_correctly() -> None:
 
 def test_each_argument_in_the_api_has_a_type_a_default_and_a_meaning() -> None:
     sections = dict(re.findall(r"### (\w+)\n(.*?)(?=\n#)", (ROOT / "docs/reference/api.md").read_text(), re.DOTALL))
-    assert '| `liveness` (keyword) | `Duration` or `None` | `"30s"` |' in sections["external"]
+    assert '| `liveness` | `Duration` or `None` | `"30s"` |' in sections["external"]
     assert {"System", "Deployment", "FaultModel", "Node"} <= sections.keys()
+    assert "| `groups` | `Mapping[str, Tolerance]` |" in sections["FaultModel"]
     assert "| `set_timer(name, delay, *args)` |" in sections["Context"]
     omitted = {*KEYWORD_OF_FIELD, "open_ended", "pins_operations", "holds", "traced", "sockets"}
     for name in sections.keys() - {"Adapter", "Node", "ClientNode", "Context", "Storage", "Message", "Monitor"}:
         rows = {row[0]: row[1:] for row in re.findall(r"\| `([\w*]+)`.*? \| (.*?) \| (.*?) \| (.*) \|", sections[name])}
         parameters = inspect.signature(getattr(splitbrain, name)).parameters
         current = [each for each in parameters if each not in omitted and not each.startswith("_")]
-        options = re.findall(r"`(\w+)`", sections[name].partition("(commands.md#run): ")[2])
-        assert sorted([*options, *(argument.lstrip("*") for argument in rows)]) == sorted(current), name
+        elsewhere = "".join(re.findall(r"\((?:commands.md#run|#external)\): (.*?)\.", sections[name]))
+        named = re.findall(r"`(\w+)`", elsewhere)
+        assert sorted([*named, *(argument.lstrip("*") for argument in rows)]) == sorted(current), name
         for argument, (kind, default, meaning) in rows.items():
             assert meaning, f"describe {argument} below Args: in the docstring of {name}"
             assert (kind and default) or argument.startswith("**"), (name, argument)

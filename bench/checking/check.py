@@ -43,23 +43,28 @@ def check(
     fields: RawOption = None,
     answers: RawOption = None,
 ) -> Verdict:
-    """Check a history, as `splitbrain check` does.
+    """Check a history, as `splitbrain check` does. Only a valid verdict is truthy.
 
-    The returned verdict has a `grade` and a `reason`. It is truthy only if `grade` is `valid`. Bad arguments raise
-    UsageError, an operation that the model does not know raises HistoryError, and a malformed model step raises
-    ContractError. The model's own exceptions propagate.
+    >>> check([
+    ...     {"client": 0, "op": "write", "value": 1, "start": 0, "end": 1},
+    ...     {"client": 1, "op": "read", "value": None, "start": 2, "end": 3},
+    ... ])
+    <Verdict: invalid, not linearizable: stale read or lost write>
+
+    Raises UsageError for bad arguments, HistoryError for an operation that the model does not know, and ContractError
+    for a malformed model step. The model's own exceptions propagate.
 
     Args:
-        history: A history, a list of records, a DataFrame, a file, or a run directory. A run directory is checked with
-            its workload's checkers, and its other recorded violations also count.
-        model: A model, or a name such as `"register:0"` or `"module:NAME"`. By default it is inferred from the
-            operations, and the verdict is inconclusive if no model fits.
-        budget: Resource limits, or just a time limit such as `"10s"`. The default is 60 s and 2 GB.
-        level: A name from `splitbrain list levels`, such as `"serializable"` or `"causal"`.
-        initial: The initial value of every key, such as `0`, or a dictionary with one per key, as with `--initial`.
-        f: The model's name for each unusual operation, as in `{"popleft": "dequeue"}`. None ignores an operation.
-        fields: The field for each meaning, as in `{"client": "worker"}`, or a string as for `--fields`.
-        answers: The meaning of each unusual response, as in `{"vetoed": "fail"}`, or a string as for `--answers`.
+        history: A history, a list of records, a DataFrame, a file, or a run directory. A run uses its workload's
+            checkers, and its other recorded violations count too.
+        model: A model, or a name such as `"register:0"` or `"module:NAME"`. By default it is inferred; if none fits,
+            the verdict is inconclusive.
+        budget: Resource limits, or a time limit. The default is 60 s and 2 GB.
+        level: A name from `splitbrain list levels`.
+        initial: The initial value of every key, or a dictionary with one per key.
+        f: Renames operations, as in `{"popleft": "dequeue"}`. None ignores an operation.
+        fields: `{"client": "worker"}`, or a string as for `--fields`.
+        answers: `{"vetoed": "fail"}`, or a string as for `--answers`.
     """
     if level is not None:
         if not isinstance(level, str):

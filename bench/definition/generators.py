@@ -22,19 +22,22 @@ from splitbrain.support.units import Duration
 
 @dataclass(frozen=True, slots=True)
 class Request:
-    """An operation for a client to invoke: `Request("write", "x", 1)`.
+    """An operation for a client to invoke.
+
+    >>> requests = [Request("write", "x", 1, at="1s"), Request("read", "x")]
+    >>> run("raft", faults="none", requests=requests).history[-1].output
+    1
 
     Args:
-        f: The name of the operation.
-        key: The key on which it operates.
-        input: Its argument, such as the value to write.
-        thread: The index of the client that invokes it. None chooses the client that has been idle longest.
-        at: Only for the `requests` of a `Test`: when to invoke it, counted from the start, as in `"3s"`. None means
-            after all faults have ended. The test converts it to nanoseconds.
-        new_client: Whether a new client, with a new session, replaces the thread's client before this request.
-        timeout: How long the client waits for a response during fault injection, instead of the test's `timeout`.
-        pause: How long the client waits after the first step of a transaction, during fault injection. The client
-            receives it as `op.pause`, and the timeout is extended by it.
+        f: The operation's name.
+        key: Its key.
+        input: Its argument.
+        thread: The client's index. None chooses the client that has been idle longest.
+        at: Only in `Test.requests`: the time since the start. None means after all faults.
+        new_client: Whether a new client, with a new session, first replaces the thread's client.
+        timeout: Replaces the test's `timeout` during fault injection.
+        pause: The client's wait after a transaction's first step (`op.pause`), during fault injection. It extends the
+            timeout.
     """
 
     f: str

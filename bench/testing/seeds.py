@@ -23,10 +23,14 @@ class InterruptedFailureError(AssertionError):
 
 
 def seeds(chosen: int | Iterable[int]) -> Callable[[F], F]:
-    """Decorate a test function that has a `seed` parameter, so that pytest runs it once for each seed.
+    """Make pytest run a test once for each seed. A `unittest.TestCase` method gets subtests instead.
 
-    A method of a `unittest.TestCase` stays one test, with a subtest for each seed. The test fails if `verify` skips all
-    of its seeds.
+    >>> @seeds(20)
+    ... def test_raft(seed):
+    ...     verify("raft", seed=seed, time="1s")
+    >>> test_raft(seed=3)
+
+    The test fails if `verify` skips all of its seeds.
 
     Args:
         chosen: The number of seeds, starting at 0, or a list of seeds.

@@ -62,22 +62,27 @@ def verify(
     recorded_on: str = LEGACY_ARCHITECTURE,
     **options: Unpack[Arguments],
 ) -> RunResult:
-    """Run a test and assert that it passes: `verify("raft", seed=1)`. Returns the result.
+    """Run a test, assert that it passes, and return the result.
 
-    Raises AssertionError if the run fails, cannot be checked, or has no successful operation. The message shows the
-    shrunk failure and the command that reproduces it. Any other inconclusive run raises SkipTest, or passes if you
-    supplied explicit `requests`. Raises UsageError for bad arguments, and ContractError if the system fails to start.
+    >>> verify("ping_pong", bug="previous-ping", faults="none", operations=5)
+    Traceback (most recent call last):
+    AssertionError: INVALID  operation 0 sent 1 but received 0
+    ...
+
+    Raises AssertionError, with the shrunk failure and its command, if the run fails, cannot be checked, or has no
+    successful operation. Any other inconclusive run raises SkipTest, or passes if it has explicit `requests`. Other
+    errors are those of `run`.
+
+    `--emit-test` sets the last four keywords: see docs/reference/reports.md#regression-tests.
 
     Args:
         system: The system to test, or a complete `Test`.
-        runs_dir: The directory in which a failed run is saved.
-        kept_for: The failure that a regression test guards against; set by `--emit-test`. If the test passes, its
-            variations run too, in case a code change has only moved the bug. It fails if they are inconclusive.
-        original: The test before shrinking, which gets variations too; set by `--emit-test`.
-        needs: The steps that must still succeed, such as `admin.compact` or `clean-shutdown`; set by `--emit-test`.
-        recorded_on: The architecture on which external servers had the failure `kept_for`; set by `--emit-test`. On
-            another architecture, the test can still fail, but raises SkipTest instead of passing.
-        options: The arguments of `Test`, such as `seed`, `time` or `mode`.
+        runs_dir: Where to save a failed run.
+        kept_for: The failure that the test guards against. It enables the variations.
+        original: The test before shrinking.
+        needs: The steps that must still succeed, such as `admin.compact` or `clean-shutdown`.
+        recorded_on: The architecture on which external servers failed. On another one, a pass raises SkipTest.
+        options: The arguments of `Test`.
     """
     __tracebackhide__ = True
     runs = Path(runs_dir)

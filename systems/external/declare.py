@@ -52,25 +52,30 @@ def external(
 ) -> System:
     """Declare a server with an adapter as a system under test.
 
-    The servers are named n1, n2, and so on, or after their groups. `external` raises UsageError if the adapter's
-    `groups`, `admin`, `checks`, `refused`, `unknown` or log patterns are malformed.
+    >>> from registers import Registerd  # after `splitbrain new . --kind server`
+    >>> system = external("demo", "three replicas", Registerd(), workloads=["register"])
+    >>> run(system, mode="simulated", faults="none", operations=10).grade
+    'valid'
+
+    The servers are named n1, n2, and so on, or after their groups. Raises UsageError if the adapter's `groups`,
+    `admin`, `checks`, `refused`, `unknown` or log patterns are malformed.
 
     Args:
-        name: The name of the system in reports.
-        summary: One line that describes the system.
-        database: The adapter: an instance of your `Adapter` subclass.
+        name: The name in reports.
+        summary: A one-line description.
+        database: An instance of your `Adapter` subclass.
         note: One sentence on the limits of the system's guarantees, shown in reports.
-        workloads: The workloads that the clients support, by name or as `Workload` objects. The first is the default.
-        options: The settings that `-o` can choose, each with its possible values. The first value is the default.
-        knobs: The integer settings that searches vary, each a `Knob`. `Site.options` has their values, as text.
-        after_start: A function that is called with each server's `Site` after `set_up`, and after each restart once
-            the server is `ready`. It is called again if it fails.
+        workloads: The supported workloads, by name or as `Workload` objects. The first is the default.
+        options: The settings for `-o`, each with its allowed values. The first value is the default.
+        knobs: The integer settings that searches vary, by name. `Site.options` has their values, as text.
+        after_start: Called with each server's `Site` after `set_up`, and after each restart once it is `ready`, until
+            it succeeds.
         tolerance: The faults that the servers tolerate. By default, a minority (at least one server) may be killed or
             paused, all may lose power, and links may be cut.
         liveness: The time after the faults within which every client must be served again. None disables this check.
-        failover: The longest time that the servers need to replace a leader that is down. It overrides the adapter's
-            `failover`.
-        tempo: A multiplier for fault durations, relative to the bundled systems, whose timers are fast.
+        failover: The longest time needed to replace a leader that is down; 0 means never. None means unknown, unless
+            the adapter declares it.
+        tempo: A multiplier for fault durations, relative to the bundled systems.
         servers: The default number of servers.
         defaults: Defaults for `time` (30 s), `operations`, `rate` (300; in the simulator 50), `timeout` (2 s),
             `clients` (6) and `keys` (5). Times are nanoseconds.

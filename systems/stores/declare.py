@@ -76,33 +76,39 @@ def store(
 ) -> System:
     """Declare a key-value store by its start command and its requests. Raises UsageError for a malformed declaration.
 
-    Strings may contain fields such as `{address}` and `{peers}`. Instead of a string, you can pass a function that
-    takes the server's `Site` and returns the finished text.
+    >>> system = store(  # after `splitbrain new . --kind store`
+    ...     "python3 kvserver.py {address} {port} primary 100 {cluster}",
+    ...     port=8080,
+    ...     client=Http(write="PUT /kv/{key} {value}", read="GET /kv/{key}", not_leader=409),
+    ... )
+    >>> run(system, faults="none", operations=10).grade
+    'valid'
+
+    For the fields in strings, see docs/reference/stores.md#placeholders. Instead of a string, you can pass a function
+    that takes the server's `Site` and returns the finished text.
 
     Args:
-        command: The command that starts a server in its own empty directory, or a command for each group. The program
-            and scripts are relative to the file that calls `store`.
+        command: The command that starts a server in its own empty directory, or one for each group: see
+            docs/reference/stores.md#commands.
         client: An `Http`, `Redis`, `Lines`, `Command` or `Process` object, or your own client class.
-        port: The port for clients. Each server has its own address, so all use the same port.
-        servers: The default number of servers.
+        port: The client port, which is the same at each server's address.
+        servers: As for `external`.
         peer: The format of each server in `{peers}`, `{cluster}` and `{first}`.
-        separator: The text between the servers of such a list.
+        separator: The text between those servers.
         fields: Your own fields, each a function of the server's `Site`.
         env: The servers' environment variables.
-        files: The contents of files to create in each server's directory, by name. A name ending in `/` is a folder.
+        files: Files to create in each server's directory: their contents by name. A name ending in `/` is a folder.
         bootstrap: Extra arguments for the first start of the first server.
         join: Extra arguments for the first start of the other servers, which then start one by one.
-        set_up: A function that is called with the first server's `Site` once all servers listen. It is called again
-            if it raises OSError, Refused or Unknown. If it returns `{"token": token}`, requests have
-            `{secrets.token}`, and functions and client classes have `site.secrets["token"]`.
-        after_start: A function that is called with each server's `Site` after `set_up`, and after each restart once
-            the server listens. It is called again if it fails.
-        fail_on_log: Regular expressions for lines of a server's output that fail the run, in addition to the reports
-            of runtimes and sanitizers. A pair such as `("db.log", "PANIC")` applies to a file in its directory.
+        set_up: Called with the first server's `Site` once all servers listen, and again if it raises OSError, Refused
+            or Unknown. It may return secrets: see docs/reference/stores.md#start-steps.
+        after_start: Called with each server's `Site` after `set_up` and each restart, until it succeeds.
+        fail_on_log: Regular expressions for further output lines that fail the run. A pair such as `("db.log",
+            "PANIC")` applies to a file in the server's directory.
         ignore_in_log: Regular expressions for logged reports that do not fail the run.
         unprivileged: True to run the servers as a user other than root.
-        admin: Administrative operations to inject as faults, by name. Each is a request such as `"POST /compact"`, a
-            function of the server's `Site`, or a pair of these whose second step undoes the first.
+        admin: Operations to inject as faults, by name: a request, a function of the server's `Site`, or a pair whose
+            second step undoes the first.
         groups: The kinds of servers, in the order in which they start.
         localhost_ports: For servers that reach each other at `localhost`: the first server's ports, to which each
             further server adds 1, or each server's ports by its name. Without `port`, the first is for clients.
@@ -110,11 +116,11 @@ def store(
         durable: False if the store keeps nothing on disk. Its servers are then not killed.
         name: The name in reports. By default, that of the calling file.
         workloads: The first is the default. These follow: `register` with `cas`, `kv` with `append`, and `read_write`.
-        options: As for `external`. Each option is also a field.
-        knobs: As for `external`. Each knob is also a field.
+        options: As for `external`. Each is also a field.
+        knobs: As for `external`. Each is also a field.
         tolerance: As for `external`.
         liveness: As for `external`.
-        failover: As for `external`. Pass 0 if no server takes over from another.
+        failover: As for `external`.
         starts_within: The time that the servers have to start (by default 120 s), and then to accept a write (30 s).
         defaults: As for `external`. With a `Process` client, `timeout` is 10 s.
         mode: As for `external`.

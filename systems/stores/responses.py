@@ -27,13 +27,16 @@ _MARKUP: Final = re.compile(r"<(style|script)\b.*?(</\1>|$)|<[^>]*>?", re.IGNORE
 
 @dataclass(frozen=True)
 class Response:
-    """A complete response of a declared store. `json()` parses its text.
+    """A complete response of a declared store.
+
+    >>> Response('{"value": "7"}', status=200).json()
+    {'value': '7'}
 
     Args:
         text: The HTTP body, the line, the Redis reply or the command's output, without surrounding whitespace.
-        status: The HTTP status or the exit code. None in the other protocols.
+        status: The HTTP status or the exit code, if any.
         headers: The HTTP headers, with names in lower case.
-        is_error: Whether the protocol marks it as unsuccessful: by a status outside 2xx, a Redis error or an exit code.
+        is_error: True for a status outside 2xx, a Redis error or a non-zero exit code.
     """
 
     text: str

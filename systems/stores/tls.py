@@ -25,9 +25,13 @@ _TOO_WEAK: Final = ("EE_KEY_TOO_SMALL", "CA_KEY_TOO_SMALL", "CA_MD_TOO_WEAK")
 
 @dataclass(frozen=True, kw_only=True)
 class Tls:
-    """The TLS settings of an `Http`, `Redis` or `Lines` client, as in `Http(…, tls=Tls(ca="ca.pem"))`.
+    """The TLS settings of an `Http`, `Redis` or `Lines` client.
 
-    Files are in PEM format, and relative to the declaration. Strings may contain fields such as `{name}`.
+    >>> client = Redis(tls=Tls(ca="ca.pem", server_name="{name}.kv.test"))
+    >>> client.tls.verify
+    True
+
+    Files are in PEM format, and relative to the declaration. Strings may contain fields.
 
     Args:
         ca: The certificates to trust. By default, those of the operating system.

@@ -50,33 +50,34 @@ def service(
 ) -> System:
     """Declare an asyncio service as a system under test.
 
-    `service` raises UsageError if `main` or `session` cannot be imported by name, or if the platform is not Linux.
+    >>> from store import main  # after `splitbrain new . --kind service`
+    >>> from tested import Session
+    >>> system = service("demo", main, Session)
+    >>> run(system, faults="none", operations=10).grade
+    'valid'
+
+    Raises UsageError if `main` or `session` cannot be imported by name, or if the platform is not Linux.
 
     Args:
-        name: The name of the system in reports.
-        main: The function `main(name, port, peers, directory)` that runs one server. `peers` are the host names of all
-            servers, and `directory` survives restarts.
+        name: As for `external`.
+        main: `main(name, port, peers, directory)` runs one server. `peers` are the host names of all servers, and
+            `directory` survives restarts.
         session: The client class, with the coroutines `open(site)` and `invoke(op)`.
-        workloads: The workloads that the clients support. The first is the default.
-        tolerance: The faults that the servers tolerate. By default, a minority (at least one server) may be killed or
-            paused, and links may be cut.
-        servers: The default number of servers.
-        port: The port of every server. If your servers find each other at `localhost`, a list with a different port for
-            each server.
-        ready: An `async def ready(site)` that returns whether a server can serve. The run begins when it has returned
-            true for each server.
-        packages: Installed packages of which each simulated server needs its own copy, because they have global state.
-        summary: One line that describes the system.
-        note: One sentence on the limits of the system's guarantees, shown in reports.
-        liveness: The time after the faults within which every client must be served again. None disables this check.
-        failover: The longest time that the servers need to replace a leader that is down. 0 means that they never do,
-            and None that the time is not known.
-        retries: Whether a session retries a request until it gets a response. Then `liveness` also holds for the
-            operations that began during fault injection.
-        leads: A function without arguments that is called inside each server, and returns whether that server is the
-            leader.
+        workloads: The names of the supported workloads. The first is the default.
+        tolerance: As for `external`, without power failures.
+        servers: As for `external`.
+        port: Every server's port. For servers that find each other at `localhost`, a different port for each.
+        ready: `async def ready(site)` returns whether a server can serve. The run waits for all servers.
+        packages: Installed packages with global state, of which each simulated server needs its own copy.
+        summary: As for `external`.
+        note: As for `external`.
+        liveness: As for `external`.
+        failover: As for `external`.
+        retries: Whether a session retries until it gets a response. `liveness` then also covers operations invoked
+            during fault injection.
+        leads: Called inside each server; returns whether it is the leader.
         defaults: Defaults for `time`, `operations`, `rate`, `timeout`, `clients` and `keys`. Times are nanoseconds.
-        knobs: The integer settings that searches vary, each a `Knob`. `main` receives them as keyword arguments.
+        knobs: As for `external`. `main` receives them as keyword arguments.
     """
     if not sys.platform.startswith("linux"):
         raise UsageError(f"simulating an asyncio service needs Linux, but this is {sys.platform}: {USE_LINUX_ADVICE}")
