@@ -249,12 +249,12 @@ def _accepts(fault: str, names: Sequence[str], settings: dict[str, Any]) -> bool
 
 
 def _arguments(value: Callable[..., object]) -> str:
-    """A table of the arguments. Those that `splitbrain run` or `external` describes are only named."""
-    rows = _argument_rows(value)
-    of_external = _argument_rows(splitbrain.external)
-    options = [name for name in rows if value is splitbrain.Test and name in OPTION_KEYWORDS and not rows[name][-1]]
-    shared = [name for name, row in rows.items() if row[-1] == AS_FOR_EXTERNAL and row[:-1] == of_external[name][:-1]]
-    own = [(f"`{name}`", *row) for name, row in rows.items() if name not in (*options, *shared)]
+    """A list of the arguments. Those that `splitbrain run` or `external` describes are only named."""
+    labels, meanings, of_external = _labels(value), _meanings(value), _labels(splitbrain.external)
+    options = [name for name in labels if value is splitbrain.Test and name in OPTION_KEYWORDS and name not in meanings]
+    shared = [name for name in labels if meanings.get(name) == AS_FOR_EXTERNAL and labels[name] == of_external[name]]
+    own = (name for name in labels if name not in (*options, *shared))
+    items = "\n".join(f"- {labels[name]}: {' '.join(meanings.get(name, '').split())}" for name in own)
     notes = []
     if options:
         notes.append(f"The other arguments are [options of `run`](commands.md#run): {_names(options)}.")
@@ -262,25 +262,22 @@ def _arguments(value: Callable[..., object]) -> str:
         notes.append(f"Shared with [`external`](#external): {_names(shared)}.")
     if inspect.isfunction(value) and (keywords := inspect.getfullargspec(value).kwonlyargs):
         notes.append(f"Keyword-only from `{keywords[0]}` on.")
-    return f"{_table(('argument', 'type', 'default', 'meaning'), own)}\n\n{' '.join(notes)}".strip()
+    return f"{items}\n\n{' '.join(notes)}".strip()
 
 
-def _argument_rows(value: Callable[..., object]) -> dict[str, tuple[str, str, str]]:
-    """The type, default and meaning of each argument. A default of None is not repeated in the type."""
-    types, meanings = _written_types(value), _meanings(value)
+def _labels(value: Callable[..., object]) -> dict[str, str]:
+    """Each argument's name, type and default. A default of None is not repeated in the type."""
+    types = _written_types(value)
     omitted = {*KEYWORD_OF_FIELD, *INTERNAL_FIELDS.get(value.__name__, ())}  # Former names and internal fields.
-    rows = {}
+    labels = {}
     for name, parameter in inspect.signature(value).parameters.items():
-        if name in omitted or name.startswith("_"):
-            continue
-        meaning = meanings.get(name, "")
         if parameter.kind is parameter.VAR_KEYWORD:
-            rows[f"**{name}"] = ("", "", meaning)
-            continue
-        members = _union_members(ast.parse(types[name], mode="eval").body)
-        shown = (f"`{each}`" for each in members if each != "None" or parameter.default is not None)
-        rows[name] = (" or ".join(shown), _default(parameter, types[name]), meaning)
-    return rows
+            labels[name] = f"**`**{name}`**"
+        elif name not in omitted and not name.startswith("_"):
+            members = _union_members(ast.parse(types[name], mode="eval").body)
+            kind = " or ".join(f"`{each}`" for each in members if each != "None" or parameter.default is not None)
+            labels[name] = f"**`{name}`** ({kind}, {_default(parameter, types[name])})"
+    return labels
 
 
 def _names(names: Iterable[str]) -> str:
@@ -334,13 +331,13 @@ def _default(parameter: inspect.Parameter, written_type: str) -> str:
     default = parameter.default
     if default is parameter.empty:
         return "required"
-    if repr(default) == "<factory>" or default is ...:
-        return "empty"
+    if default in (None, ..., "", (), {}) or repr(default) == "<factory>":
+        return "optional"
     if default is MINORITY:
-        return "a minority"
+        return "default a minority"
     if "Duration" in written_type and default:
-        return f'`"{default / splitbrain.SECOND:g}s"`'
-    return f"`{dict(default) if isinstance(default, Mapping) else default!r}`".replace("'", '"')
+        return f'default `"{default / splitbrain.SECOND:g}s"`'
+    return f"default `{default!r}`".replace("'", '"')
 
 
 def _some_of(flags: Sequence[str], chosen: Sequence[str]) -> str:

@@ -56,10 +56,10 @@ class Trigger(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknow
     Args:
         moment: The kind of event: see docs/reference/faults.md#triggers.
         type: Counts only events of this operation, role, message class or crash point. Empty counts all.
-        n: The trigger fires at the n-th matching event.
-        after: Events before this time do not count.
-        node: Counts only events at these nodes: comma-separated names, `primaries` (the current leaders), `followers`,
-            `role:NAME`, `unit:3` (the servers that fault 3 hit), `others:3` or `rest:3`. Empty counts all.
+        n: The matching event at which it fires, from 1.
+        after: Earlier events do not count.
+        node: Counts only events at these nodes: comma-separated names, or the docs/reference/faults.md#targets
+            `primaries`, `followers`, `role:NAME`, `unit:3`, `others:3` or `rest:3`. Empty counts all.
         follows: The number of another fault. Only events after its start count.
         wait: The delay between the event and the fault. The events `outage`, `failover` and `return` use only this
             field and `follows`.
@@ -100,17 +100,16 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_
         on: The servers or links: see docs/reference/faults.md#targets.
         shape: For a partition, see docs/reference/faults.md#shapes. For message and packet faults, `requests`,
             `replies` or `servers`; for clock faults, `ahead` or `behind`. Empty means any.
-        rate: The probability for each message or packet. For `clock.drift`, the maximum error (0.01 is one percent).
-            For `cpu.slow`, the fraction of time in which a server is stopped. For `links.hold`, the fraction of
-            connections (0 means all). For `power` in the simulator, 1 loses all unsynced data.
+        rate: The probability for each message or packet. For `clock.drift`, the maximum relative error. For `cpu.slow`,
+            the fraction of time stopped. For `links.hold`, the fraction of connections (0 means all). For simulated
+            `power`, 1 loses all unsynced data.
         delay: The maximum extra delay of a message or its duplicate, or the delay of packets. For `clock.jump`, the
-            maximum jump. For `clients.timeout`, the timeout. For `power`, how long the disk stalls before the server
-            stops. For `idle`, the time that is skipped. For `old-messages`, the interval at which any earlier messages,
-            even lost ones, are delivered across partitions.
+            maximum jump. For `clients.timeout`, the timeout. For `power`, the disk stall before the server stops. For
+            `idle`, the skipped time. For `old-messages`, the interval of redelivery.
         jitter: How much the delay of packets varies, in both directions.
         bandwidth: Bytes per second. For `links.hold`, the speed at which held data is released (0 means at once).
-        type: Limits a message fault to one message class. For `admin`, the name of the operation; empty chooses one.
-            For a request fault, a prefix of the request, such as `POST /orders`; `*` chooses one.
+        type: A message fault's only message class. For `admin`, the operation; empty chooses one. For a request fault,
+            a prefix such as `POST /orders`; `*` chooses one.
         until: A trigger that ends the fault.
         by: Its latest end, after which its trigger no longer fires. 0 means the end of fault injection.
         outage: Whether it is an outage, which begins once clients are served, postpones other faults, and ends after a

@@ -65,6 +65,7 @@ class Context(Protocol):
     ...     def on_invoke(self, ctx, op):
     ...         super().on_invoke(ctx, op)
     ...         ctx.set_timer("retry", SECOND // 10)
+    ...
     ...     def on_timer_retry(self, ctx):
     ...         if self.op:
     ...             self.on_invoke(ctx, self.op)
@@ -133,6 +134,7 @@ class Node:
 
     >>> class Server(Node):
     ...     last = 0
+    ...
     ...     def on_Ticket(self, ctx, src, msg: Ticket):
     ...         self.last += 1
     ...         ctx.send(src, Ticket(msg.op, self.last))
@@ -162,9 +164,11 @@ class ClientNode(Node):
 
     >>> class Client(ClientNode):
     ...     op = None
+    ...
     ...     def on_invoke(self, ctx, op):
     ...         self.op = op
     ...         ctx.send("s1", Ticket(op.operation))
+    ...
     ...     def on_Ticket(self, ctx, src, msg: Ticket):
     ...         if self.op and msg.op == self.op.operation:
     ...             ctx.complete(self.op, "ok", msg.number)

@@ -125,7 +125,8 @@ class Tolerance:
 class FaultModel:
     """The faults that a system must tolerate. The default faults stay within it. Times may be strings, or nanoseconds.
 
-    >>> fault_model = FaultModel({"server": Tolerance(kill=1)}, liveness="5s", note="the disk must survive")
+    >>> groups = {"server": Tolerance(kill=1)}
+    >>> fault_model = FaultModel(groups, liveness="5s", note="disks must survive")
 
     Args:
         groups: The `Tolerance` of each server group. Clients are never killed or paused; only their links fail.
@@ -141,13 +142,12 @@ class FaultModel:
             one at a time, and they are recorded as faults.
         foreign: Whether the servers are external programs, which rules out message faults and internal triggers.
         tempo: As for `external`.
-        excerpt: Extracts the state that `spare`, `spare_disk` and `admin` receive instead of the node. It must return
-            plain data (scalars, tuples, msgspec structs) of its annotated type. In remote mode, `excerpt` is required
-            if any of those three is set.
+        excerpt: Extracts the state that `spare`, `spare_disk` and `admin` receive instead of the node, as plain data
+            (scalars, tuples, msgspec structs) of its annotated type. In remote mode, they require it.
         swarm: The fault types to inject by default. Empty means all that the model allows.
         shapes: Weights for partition shapes. Empty means the built-in weights.
-        interval: The mean duration of faults and of the gaps between them, which vary from 0 to twice this value,
-            whether or not clients are served. With 0, each run picks a value.
+        interval: The mean duration of faults and their gaps, which vary from 0 to twice this, whether or not clients
+            are served. With 0, each run picks one.
         rest: The fraction of time without faults, for systems that reject all requests while a server is down.
         holds: Whether links can buffer data. Set by Splitbrain.
         retries: Whether clients retry until they get a response. `liveness` then also covers operations invoked during
@@ -335,8 +335,9 @@ class Monitor(Protocol):
     ...     name = "increasing"
     ...     initial = 0
     ...     events = frozenset({Ticket})  # add `str` for timers and starts
+    ...
     ...     def observe(self, state, event, node, node_id):
-    ...         return node.last if node.last > state else Broken("a number was reused")
+    ...         return node.last if node.last > state else Broken("reused number")
     >>> from dataclasses import replace
     >>> system = replace(system, monitors=(Increasing(),))
     >>> run(system, time="2s", faults=[kill], bug="volatile").found_by
@@ -383,7 +384,13 @@ class System:
     """A system under test. Construct it directly for Python nodes; otherwise use `store`, `service` or `external`.
 
     >>> system = System(
-    ...     "tickets", "unique numbers", deploy, fault_model, ("unique_ids",), servers=1, bugs={"volatile": volatile}
+    ...     name="tickets",
+    ...     summary="unique numbers",
+    ...     deploy=deploy,
+    ...     fault_model=fault_model,
+    ...     workloads=("unique_ids",),
+    ...     servers=1,
+    ...     bugs={volatile.name: volatile},
     ... )
     >>> kill = Fault(family="kill", at="1s", lasts="200ms")
     >>> run(system, time="2s", faults=[kill]).grade
@@ -401,18 +408,18 @@ class System:
         monitors: Invariants over the servers' internal state.
         bugs: The planted bugs, by name.
         database: The adapter, if the servers are external programs.
-        program: The name of the user-supplied program, if the servers speak Maelstrom's protocol.
+        program: The user's program, if the servers speak Maelstrom's protocol.
         options: As for `external`.
         defaults: Defaults for `time`, `rate`, `timeout`, `operations`, `clients` and `keys`.
-        processes: An equivalent system made of programs, used instead when servers run as real processes.
+        processes: An equivalent system of programs, for servers that run as real processes.
         isolation: As for `external`.
-        adapters: Adapters that replace `database` for specific workloads, by workload name.
+        adapters: Replacements for `database`, by workload name.
         cluster: The servers, if they are already running.
         own_workloads: The entries of `workloads` that were passed as objects.
         world: The former name of `mode`, with "local" for "real".
         mode: As for `external`.
         knobs: As for `external`. `deploy` receives them as keyword arguments.
-        lab: The course kit's settings, if a kit declared the system.
+        lab: Only for the course kits.
     """
 
     name: str

@@ -161,21 +161,21 @@ def test_the_planted_bugs_of_the_stores_are_counted_correctly() -> None:
 
 def test_each_argument_in_the_api_has_a_type_a_default_and_a_meaning() -> None:
     sections = dict(re.findall(r"### (\w+)\n(.*?)(?=\n#)", (ROOT / "docs/reference/api.md").read_text(), re.DOTALL))
-    assert '| `liveness` | `Duration` or `None` | `"30s"` |' in sections["external"]
+    assert '- **`liveness`** (`Duration` or `None`, default `"30s"`): ' in sections["external"]
+    assert "- **`groups`** (`Mapping[str, Tolerance]`, required): " in sections["FaultModel"]
     assert {"System", "Deployment", "FaultModel", "Node"} <= sections.keys()
-    assert "| `groups` | `Mapping[str, Tolerance]` |" in sections["FaultModel"]
     assert "| `set_timer(name, delay, *args)` |" in sections["Context"]
     omitted = {*KEYWORD_OF_FIELD, "open_ended", "pins_operations", "holds", "traced", "sockets"}
     for name in sections.keys() - {"Adapter", "Node", "ClientNode", "Context", "Storage", "Message", "Monitor"}:
-        rows = {row[0]: row[1:] for row in re.findall(r"\| `([\w*]+)`.*? \| (.*?) \| (.*?) \| (.*) \|", sections[name])}
+        items = re.findall(r"^- \*\*`([\w*]+)`\*\*(.*?): (.*)", sections[name], re.MULTILINE)
         parameters = inspect.signature(getattr(splitbrain, name)).parameters
         current = [each for each in parameters if each not in omitted and not each.startswith("_")]
         elsewhere = "".join(re.findall(r"\((?:commands.md#run|#external)\): (.*?)\.", sections[name]))
-        named = re.findall(r"`(\w+)`", elsewhere)
-        assert sorted([*named, *(argument.lstrip("*") for argument in rows)]) == sorted(current), name
-        for argument, (kind, default, meaning) in rows.items():
+        named = [*re.findall(r"`(\w+)`", elsewhere), *(argument.lstrip("*") for argument, *_ in items)]
+        assert sorted(named) == sorted(current), name
+        for argument, label, meaning in items:
             assert meaning, f"describe {argument} below Args: in the docstring of {name}"
-            assert (kind and default) or argument.startswith("**"), (name, argument)
+            assert re.fullmatch(r" \(`.+`, (required|optional|default .+)\)", label) or argument.startswith("**")
 
 
 @pytest.mark.slow

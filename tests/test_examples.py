@@ -1,9 +1,10 @@
-"""The doctests of the manual print what it shows, and every model and main name has one."""
+"""The doctests of the manual and the source pass, and every model and main name has one."""
 
 import doctest
 import re
 import sys
 from collections.abc import Iterator
+from importlib import import_module
 from pathlib import Path
 from types import ModuleType
 from typing import Any
@@ -12,20 +13,29 @@ import pytest
 from traced import needs_tracer
 
 import splitbrain
+from splitbrain.bench.runtimes.ssh.upload import SUBPACKAGES
 from splitbrain.checkers.models import NAMES
 
-DOCS = Path(__file__).resolve().parents[1] / "docs"
-PAGES = {path.name: path.read_text("utf-8") for path in sorted(DOCS.rglob("*.md"))}
+ROOT = Path(__file__).resolve().parents[1]
+PAGES = {path.name: path.read_text("utf-8") for path in sorted(ROOT.glob("docs/**/*.md"))}
 MARKS = {
-    "api.md: Run and check": [pytest.mark.slow],
+    "api.md: Run and check": [pytest.mark.slow, pytest.mark.sample],
     "api.md: Describe a test": [pytest.mark.slow],
     "api.md: Declare a system": [pytest.mark.slow, pytest.mark.sample, needs_tracer],
     "api.md: Write a protocol": [pytest.mark.slow],
+    "models.md: Models": [pytest.mark.slow],
 }
 
 
 def examples_in(markdown: str) -> str:
     return "\n".join(re.findall(r"^```pycon\n(.*?)^```", markdown, re.DOTALL | re.MULTILINE))
+
+
+def assert_passes(test: doctest.DocTest) -> None:
+    report: list[str] = []
+    results = doctest.DocTestRunner(verbose=False, optionflags=doctest.ELLIPSIS).run(test, out=report.append)
+    assert results.attempted
+    assert not results.failed, "".join(report)
 
 
 def chapters() -> Iterator[Any]:
@@ -40,9 +50,8 @@ def chapters() -> Iterator[Any]:
 
 @pytest.fixture
 def session(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[dict[str, Any]]:
-    """The variables of an interactive session in an empty folder, which has imported the public names."""
+    """The variables of an interactive session in an empty folder."""
     module = ModuleType("session")
-    vars(module).update({name: getattr(splitbrain, name) for name in splitbrain._HOME})
     monkeypatch.setitem(sys.modules, module.__name__, module)
     monkeypatch.chdir(tmp_path)
     monkeypatch.syspath_prepend(tmp_path)
@@ -55,12 +64,22 @@ def session(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[dict[st
 def test_examples_print_what_the_manual_shows(source: str, session: dict[str, Any], cli: Any) -> None:
     for command in re.findall(r"# after `splitbrain (.*)`", source):
         assert cli(command).exit_code == 0
+    session |= {name: getattr(splitbrain, name) for name in splitbrain._HOME.keys() & re.findall(r"\w+", source)}
     test = doctest.DocTestParser().get_doctest(source, {}, "examples", None, 0)
     test.globs = session  # Not a copy, because a system must be importable from its module.
-    report: list[str] = []
-    results = doctest.DocTestRunner(verbose=False, optionflags=doctest.ELLIPSIS).run(test, out=report.append)
-    assert results.attempted
-    assert not results.failed, "".join(report)
+    assert_passes(test)
+
+
+@pytest.mark.slow
+@pytest.mark.sample
+def test_the_other_doctests_of_the_source_pass() -> None:
+    paths = [path for package in SUBPACKAGES for path in (ROOT / "splitbrain" / package).rglob("*.py")]
+    names = [".".join(path.relative_to(ROOT).with_suffix("").parts) for path in paths if b">>> " in path.read_bytes()]
+    tests = [test for name in names for test in doctest.DocTestFinder().find(import_module(name)) if test.examples]
+    others = [test for test in tests if f"\n### {test.name.rpartition('.')[2]}\n" not in PAGES["api.md"]]
+    assert others
+    for test in others:
+        assert_passes(test)
 
 
 @pytest.mark.parametrize("model", NAMES)

@@ -45,10 +45,11 @@ def check(
 ) -> Verdict:
     """Check a history, as `splitbrain check` does. Only a valid verdict is truthy.
 
-    >>> check([
+    >>> history = [
     ...     {"client": 0, "op": "write", "value": 1, "start": 0, "end": 1},
     ...     {"client": 1, "op": "read", "value": None, "start": 2, "end": 3},
-    ... ])
+    ... ]
+    >>> check(history)
     <Verdict: invalid, not linearizable: stale read or lost write>
 
     Raises UsageError for bad arguments, HistoryError for an operation that the model does not know, and ContractError

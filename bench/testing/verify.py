@@ -73,7 +73,8 @@ def verify(
     successful operation. Any other inconclusive run raises SkipTest, or passes if it has explicit `requests`. Other
     errors are those of `run`.
 
-    `--emit-test` sets the last four keywords: see docs/reference/reports.md#regression-tests.
+    `--emit-test` sets `kept_for`, `original`, `needs` and `recorded_on`: see
+    docs/reference/reports.md#regression-tests.
 
     Args:
         system: The system to test, or a complete `Test`.

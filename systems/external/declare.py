@@ -53,7 +53,7 @@ def external(
     """Declare a server with an adapter as a system under test.
 
     >>> from registers import Registerd  # after `splitbrain new . --kind server`
-    >>> system = external("demo", "three replicas", Registerd(), workloads=["register"])
+    >>> system = external("demo", "A register", Registerd(), workloads=["register"])
     >>> run(system, mode="simulated", faults="none", operations=10).grade
     'valid'
 

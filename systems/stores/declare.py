@@ -79,7 +79,11 @@ def store(
     >>> system = store(  # after `splitbrain new . --kind store`
     ...     "python3 kvserver.py {address} {port} primary 100 {cluster}",
     ...     port=8080,
-    ...     client=Http(write="PUT /kv/{key} {value}", read="GET /kv/{key}", not_leader=409),
+    ...     client=Http(
+    ...         write="PUT /kv/{key} {value}",
+    ...         read="GET /kv/{key}",
+    ...         not_leader=409,
+    ...     ),
     ... )
     >>> run(system, faults="none", operations=10).grade
     'valid'
@@ -103,15 +107,15 @@ def store(
         set_up: Called with the first server's `Site` once all servers listen, and again if it raises OSError, Refused
             or Unknown. It may return secrets: see docs/reference/stores.md#start-steps.
         after_start: Called with each server's `Site` after `set_up` and each restart, until it succeeds.
-        fail_on_log: Regular expressions for further output lines that fail the run. A pair such as `("db.log",
-            "PANIC")` applies to a file in the server's directory.
+        fail_on_log: Regular expressions for further log lines that fail the run: see
+            docs/reference/logs.md#add-patterns.
         ignore_in_log: Regular expressions for logged reports that do not fail the run.
-        unprivileged: True to run the servers as a user other than root.
+        unprivileged: True to run the servers as a non-root user.
         admin: Operations to inject as faults, by name: a request, a function of the server's `Site`, or a pair whose
             second step undoes the first.
-        groups: The kinds of servers, in the order in which they start.
-        localhost_ports: For servers that reach each other at `localhost`: the first server's ports, to which each
-            further server adds 1, or each server's ports by its name. Without `port`, the first is for clients.
+        groups: The kinds of servers, in their start order.
+        localhost_ports: For docs/reference/adapters.md#peers-at-localhost. Without `port`, a server's first port is for
+            clients.
         writes_to: The server or group that gets all writes, if the others do not reject them. Reads still go to all.
         durable: False if the store keeps nothing on disk. Its servers are then not killed.
         name: The name in reports. By default, that of the calling file.
@@ -121,7 +125,7 @@ def store(
         tolerance: As for `external`.
         liveness: As for `external`.
         failover: As for `external`.
-        starts_within: The time that the servers have to start (by default 120 s), and then to accept a write (30 s).
+        starts_within: The servers' time to start (by default 120 s), and then to accept a write (30 s).
         defaults: As for `external`. With a `Process` client, `timeout` is 10 s.
         mode: As for `external`.
         lab: Only for the course kits.
