@@ -105,7 +105,7 @@ def store(
         bootstrap: Extra arguments for the first start of the first server.
         join: Extra arguments for the first start of the other servers, which then start one by one.
         set_up: Called with the first server's `Site` once all servers listen, and again if it raises OSError, Refused
-            or Unknown. It may return secrets: see docs/reference/stores.md#start-steps.
+            or Unknown. It may return `site.secrets`: see docs/reference/stores.md#start-steps.
         after_start: Called with each server's `Site` after `set_up` and each restart, until it succeeds.
         fail_on_log: Regular expressions for further log lines that fail the run: see
             docs/reference/logs.md#add-patterns.
