@@ -1,6 +1,7 @@
 """The times of a history's operations by type and outcome, for statistics that need no `Operation` objects."""
 
 from array import array
+from bisect import bisect_left
 from collections.abc import Sequence
 from functools import cached_property
 from itertools import pairwise
@@ -51,12 +52,17 @@ class Timings:
         return take_rows(self.latencies, self.latency_order)
 
 
-def timings_of(history: History) -> list[Timings]:
-    """Divide all operations into groups. Several groups may have the same type and outcome."""
+def timings_of(history: History, since: int = 0) -> list[Timings]:
+    """Divide the operations into groups. Several groups may have the same type and outcome.
+
+    `since` omits those that were invoked earlier. It needs a history in invocation order, such as that of a run.
+    """
     columns = history.outline
     groups, first_rows = group_equal_rows(columns.f, columns.outcome, completion_flags(columns))
     rows, ends = sort_into_groups(groups, len(first_rows))
-    return [Timings(columns, rows[start:end]) for start, end in pairwise([0, *ends])]
+    first_row = bisect_left(columns.invoked, since) if since else 0
+    parts = (rows[bisect_left(rows, first_row, start, end) : end] for start, end in pairwise([0, *ends]))
+    return [Timings(columns, part) for part in parts if part]
 
 
 def completion_flags(columns: Columns) -> "array[int]":

@@ -96,6 +96,8 @@ def _no_failover(run: RunMetrics) -> str:
     test = run.test
     fault_model = run.system.fault_model
     counts = run.tested
+    if not counts.expects_failover:
+        return ""
     if test.probe is not None and counts.failovers == 0:  # `splitbrain probe`, whose only fault is the user's command
         leader = ", ".join(run.leaders.at(run.faults_end))
         advice = (
@@ -107,8 +109,8 @@ def _no_failover(run: RunMetrics) -> str:
     if has_random_faults and _lacks_roles(run) and counts.episodes:  # `episodes` counts the faults that had an effect.
         return f"no fault targeted a leader: {_role_advice(run)}"
 
-    # A failover is missed if faults hit a leader and none took over. `fault_model.failover` is the time that one takes:
-    # 0 if the system has no failover, and None if the time is unknown.
+    # A failover is missed if faults hit a leader and none took over. `fault_model.failover` is the time that one takes,
+    # or None if it is unknown.
     if not counts.failover_missed:
         return ""
     if test.schedule:

@@ -35,6 +35,8 @@ class RunnerSummary:
     """For how long faults waited until clients were served again (nanoseconds)."""
     started_at: int = 0
     warmed_at: int = 0  # the end of the warm-up, if there was one
+    has_extra_warm_up: bool = False
+    """Whether the warm-up had its own requests. Otherwise they were the first ones of the user's workload."""
     due_at: Mapping[int, int] = field(default_factory=dict)
     """When each timed fault was injected or armed. The warm-up and outages delay this."""
     undone_at: Mapping[int, int] = field(default_factory=dict)

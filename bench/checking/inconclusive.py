@@ -131,7 +131,7 @@ def no_write_before_recovery(run: RunMetrics) -> str:
     advice = "give the run more --time"
     if before_heal and all(op.outcome == "fail" for op in before_heal) and not run.system.lab:
         advice = f"all were refused; if the system starts slowly, let its adapter wait with `ready`, or {advice}"
-    since = ", not counting the warm-up" if run.finished.summary.warmed_at else ""
+    since = ", not counting the warm-up" if run.finished.summary.has_extra_warm_up else ""
     return f"no write was acknowledged before the faults ended ({count_text} until then{since}): {advice}"
 
 

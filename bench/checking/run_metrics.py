@@ -38,8 +38,10 @@ class RunMetrics:
         summary, effects = finished.summary, finished.effects
         self.faults_end = summary.ended_at if summary.healed_at is None else summary.healed_at
         """The end of the fault phase."""
-        self.operations = [op for op in finished.history.operations if op.invoked >= summary.warmed_at]
-        """The operations after the warm-up."""
+        self.after_warm_up = [op for op in finished.history.operations if op.invoked >= summary.warmed_at]
+        """The operations that reports count."""
+        self.operations = self.after_warm_up if summary.has_extra_warm_up else finished.history.operations
+        """The operations that count as tested: all but the warm-up's own requests."""
         self.writes = acknowledged_writes(self.operations, workload.checkers)
         """The acknowledged writes among them, or None if writes cannot be identified."""
         fault_phase_ids = {fault.unit for fault in disturbing_faults(finished.faults)}
@@ -109,6 +111,8 @@ class RunMetrics:
         writes_during = transient.count_completed(writes or ())
         return RunCounts(
             succeeded=len(succeeded),
+            warm_up_operations=len(self.finished.history) - len(self.after_warm_up),
+            warm_up_succeeded=len(succeeded) - sum(op.outcome == "ok" for op in self.after_warm_up),
             succeeded_during_faults=succeeded_during,
             writes=None if writes is None else sum((op.completed or 0) <= self.faults_end for op in writes),
             writes_during_faults=None if writes is None else writes_during,

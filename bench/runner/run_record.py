@@ -105,6 +105,7 @@ def record_of(
         crashes=tuple(map(_with_final_excuse, summary.crashes, observed)),
         waited=summary.waited,
         started_at=summary.started_at,
+        warmed_at=summary.warmed_at,
         tested=metrics.tested,
         objection=(objection.grade, objection.sentence) if objection else None,
         assertions=run.runtime.assertions,
@@ -183,7 +184,7 @@ def _with_details(sentence: str, grade: Grade, metrics: RunMetrics, live_checker
     if grade == "valid" and metrics.finished.summary.healed_at is not None:
         sentence = _pass_message(sentence, metrics)
     if grade not in ("invalid", "crashed") and ERRORS_PREFIX not in sentence:
-        sentence += errors_suffix(metrics.operations)
+        sentence += errors_suffix(metrics.after_warm_up if grade == "valid" else metrics.operations)
     return sentence
 
 
@@ -275,14 +276,16 @@ def _pass_message(sentence: str, metrics: RunMetrics) -> str:
     """The reason of the checkers, followed by what the run has tested."""
     tested = metrics.tested
     families = tested.families and f"faults: {tested.families}"
-    succeeded = f"{tested.succeeded:,} succeeded"
+    succeeded = f"{tested.succeeded_after_warm_up:,} succeeded"
+    if tested.warm_up_operations:
+        succeeded += f" after a warm-up of {tested.warm_up_operations:,}"
     parts = (sentence, succeeded, tested.phrase, families, extent_of(metrics))
     return "; ".join(filter(None, parts))
 
 
 def _notes(metrics: RunMetrics, live_checker: LiveChecker | None) -> tuple[str, ...]:
     """The remarks on a pass that the terminal shows even without `-v`."""
-    errors = frequent_errors(metrics.operations)
+    errors = frequent_errors(metrics.after_warm_up)
     notes = (
         errors and f"errors: {errors}",
         live_checker.stopped if live_checker else "",

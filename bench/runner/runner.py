@@ -213,6 +213,7 @@ class Runner:
             waited=self._faults.clock.waited,
             started_at=self._started_at,
             warmed_at=self._warmed_at,
+            has_extra_warm_up=bool(self._warmed_at and self._warm_up and self._warm_up.is_extra),
             first_final=self._first_final,
             first_final_write=self._first_final_write,
             exchanges=self._exchanges,
@@ -382,7 +383,7 @@ class Runner:
             # A failed warm-up is a setup error only if no crash or fault can explain it.
             if self._warm_up.problem and not was_disturbed:
                 raise warm_up_error(self._warm_up, self.summary.exchanges)
-            self._warmed_at = self._now if self._warm_up.is_extra else 0
+            self._warmed_at = self._now
             self._faults.begin(self._now)  # The schedule's time 0 is the end of the warm-up.
         if ended.name == PhaseName.FAULTS:
             self._is_healing = True

@@ -13,6 +13,7 @@ import msgspec
 
 from splitbrain.compat import stored_text
 from splitbrain.reports.model.origin import Origin
+from splitbrain.reports.model.run_counts import RunCounts, after_warm_up
 
 from ..exit_codes import exit_code_for
 from .file_names import EXTENDED_DIR, RESULTS, SHRUNK_DIR, TEST
@@ -34,7 +35,7 @@ class SavedRun:
     violation: str  # the violation's own message, or "". `sentence` explains the run's verdict.
     bug: str | None = None
     options: tuple[tuple[str, str], ...] = ()
-    operations: int = 0
+    operations: int = 0  # without the warm-up
     name: str = ""
     failure: str = ""
     """The name of the failure; "" if the run has not failed."""
@@ -76,7 +77,7 @@ def load_saved_run(directory: Path) -> SavedRun | None:
         violation=violation.sentence if violation else "",
         bug=test.bug,
         options=test.options,
-        operations=results.operations,
+        operations=after_warm_up(results.operations, record.tested),
         # The fact may read "NAME (SYSTEM)", as in "store (tested:system)".
         name=dict(record.facts).get("system", test.system).removesuffix(f" ({test.system})"),
         failure=(violation.name or stored_text.name_of_run(results.cause)) if violation else "",
@@ -111,6 +112,7 @@ class _Record(msgspec.Struct):
     facts: tuple[tuple[str, str], ...] = ()
     summary: str = ""
     caveats: tuple[object, ...] = ()
+    tested: RunCounts | None = None
 
 
 class _Violation(msgspec.Struct):

@@ -219,7 +219,7 @@ class Campaign:
         if self.counts[kind] <= MAX_LISTED:
             ended = (row.started or self.created) + row.seconds
             self.entries.append(
-                Entry(kind, row.name, row.seed, row.sentence, row.operations, ended, row.world, row.command)
+                Entry(kind, row.name, row.seed, row.sentence, row.counted_operations, ended, row.world, row.command)
             )
 
     def _is_known(self, row: ResultRow) -> bool:

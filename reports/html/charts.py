@@ -72,6 +72,7 @@ class Charts:
     Attributes:
         ticks: The time label at each x, for browsers without JavaScript.
         shades: The x ranges in which any fault was active.
+        warm_up: The x at which the warm-up ends, or 0. Its operations are plotted only if one is the violation.
         combined: The plots of all `kinds` together. The browser copies their points, so the page stores each once.
         violation: The violation's x.
         interval: The bucket width for rates, in nanoseconds.
@@ -80,6 +81,7 @@ class Charts:
 
     ticks: Mapping[float, str]
     shades: Sequence[tuple[float, float]]
+    warm_up: float
     combined: OperationPlots | None
     kinds: Sequence[OperationPlots]
     is_sparse: bool
@@ -92,9 +94,10 @@ def charts(run: CheckedRun, axis: Axis, exact: Iterable[int]) -> Charts:
     """Lay out the plots of a run. `exact` has the indexes of the operations whose times must not be rounded."""
     timings = run.timings
     exact_rows = {*rows_of_indexes(run.history, exact)}
-    intervals = Intervals.for_operations(axis.first, axis.last, len(run.history))
+    operations = sum(map(len, timings))
+    intervals = Intervals.for_operations(axis.first, axis.last, operations)
     scale = LatencyScale.of(timings)
-    is_sparse = len(run.history) <= MAX_SPARSE_POINTS
+    is_sparse = operations <= MAX_SPARSE_POINTS
 
     def plots(name: str, groups: Sequence[Timings], points: Mapping[str, str]) -> OperationPlots:
         lines = {
@@ -115,6 +118,7 @@ def charts(run: CheckedRun, axis: Axis, exact: Iterable[int]) -> Charts:
     return Charts(
         ticks={_x(intervals, time): axis.clock.at(time) for time in axis.ticks()},
         shades=_fault_ranges(run, intervals),
+        warm_up=_x(intervals, run.record.warmed_at) if run.record.warmed_at else 0,
         combined=plots("All operations", timings, empty_paths) if len(kinds) > 1 else None,
         kinds=kinds,
         is_sparse=is_sparse,

@@ -97,6 +97,7 @@ def render_check(
         healed_at=next((event.time for event in history.nemesis if event.what == "heal"), None),
         started_at=first if began is None else began,
         ended_at=last,
+        warmed_at=run.warmed_at if run else 0,
         effects=(),
         findings=run.findings if run else (),
         liveness=run.liveness if run else Liveness(promised=False, met=False, sentence=""),

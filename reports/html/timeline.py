@@ -103,6 +103,7 @@ def timeline(
     *,
     cycle: bool = False,
     has_result: Callable[[Operation], bool] = lambda _: False,
+    warmed_at: int = 0,
 ) -> Markup:
     """Draw the operations, with the counterexample in red. With `cycle`, label its transactions and their edges."""
     # Shorter names first, so that c2 precedes c10.
@@ -131,6 +132,8 @@ def timeline(
     parts = [
         f'<text y="{row * ROW + 16}">{escape(truncate_text(title, 20))}</text>' for row, title in enumerate(titles)
     ]
+    if warmed_at and warmed_at > axis.first:
+        parts.append(f'<path class="warm-up" d="M{LEFT} 0H{axis.x(warmed_at)}v{len(titles) * ROW}H{LEFT}z"/>')
     parts += _merged_bars(bars)
     parts += (path for row, row_operations in by_row.items() for path in _separate_bars(axis, row_operations, row))
     parts += events

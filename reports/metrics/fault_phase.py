@@ -107,8 +107,9 @@ def _sentences(record: RunRecord, history: History) -> Iterator[str]:
     if counts is None or record.healed_at is None:
         return
     end = fault_phase_end(history, record.healed_at)
-    active, longest = fault_activity(record.effects, end, record.started_at)
-    share = f"{active / (end - record.started_at):.0%}"
+    start = record.warmed_at if 0 < record.warmed_at < end else record.started_at
+    active, longest = fault_activity(record.effects, end, start)
+    share = f"{active / (end - start):.0%}"
     yield f"faults were active for {share} of the fault phase; the longest time without one was {duration(longest)}"
     if record.waited:
         yield f"faults were delayed by {duration(record.waited)} in total while the system recovered"

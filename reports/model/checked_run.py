@@ -45,7 +45,10 @@ class CheckedRun:
 
     @cached_property
     def timings(self) -> Sequence[Timings]:
-        return timings_of(self.history)
+        """The operations after the warm-up, or all if the violation lies within it."""
+        since = self.record.warmed_at
+        start = self.culprit.invoked if self.culprit else self.violated_at
+        return timings_of(self.history, since if start is None or start >= since else 0)
 
     def has_result(self, operation: Operation) -> bool:
         """Return whether operations of this type return a value, so that a missing output is shown as null."""

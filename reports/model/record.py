@@ -9,6 +9,7 @@ from splitbrain.compat import stored_text
 from splitbrain.nemesis.fault import Effect
 from splitbrain.systems.stores.exchange import Exchange
 
+from ..formatting.text import pluralize
 from .assertions import Assertion
 from .caveat import Caveat
 from .origin import Origin
@@ -199,10 +200,18 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
     """The name of the failure that an inconclusive run observed, and that needs a declaration."""
     traceback: tuple[str, ...] = ()
     """The traceback of a checker or model that raised an exception, as for a `Crash`."""
+    warmed_at: int = 0
+    """The end of the warm-up. Reports do not count earlier operations. 0 without one, and in releases up to 0.11."""
 
     @property
     def is_complete(self) -> bool:
         return not self.cut_short and self.grade != "interrupted"
+
+    @property
+    def warm_up_note(self) -> str:
+        """Explains why the checkers count more operations than the report does. Empty without a warm-up."""
+        count = self.tested.warm_up_operations if self.tested else 0
+        return f"warm-up: {pluralize(count, 'operation')}, included only in the check" if count else ""
 
     @property
     def faults_begun(self) -> int:

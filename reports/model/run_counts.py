@@ -42,6 +42,9 @@ class RunCounts(msgspec.Struct, frozen=True, kw_only=True):
     """Shutdowns that ended with an error, or with a kill after the grace period."""
     episodes: dict[str, int] = {}
     """The number of faults that had an effect, by fault type."""
+    warm_up_operations: int = 0
+    warm_up_succeeded: int = 0
+    """The warm-up's part of all operations, and of `succeeded`. Reports leave it out of their counts."""
 
     def __add__(self, other: "RunCounts") -> "RunCounts":
         return RunCounts(
@@ -58,7 +61,13 @@ class RunCounts(msgspec.Struct, frozen=True, kw_only=True):
             shutdown_crashes=self.shutdown_crashes + other.shutdown_crashes,
             unclean_shutdowns=self.unclean_shutdowns + other.unclean_shutdowns,
             episodes=dict(sorted((Counter(self.episodes) + Counter(other.episodes)).items())),
+            warm_up_operations=self.warm_up_operations + other.warm_up_operations,
+            warm_up_succeeded=self.warm_up_succeeded + other.warm_up_succeeded,
         )
+
+    @property
+    def succeeded_after_warm_up(self) -> int:
+        return self.succeeded - self.warm_up_succeeded
 
     @property
     def failover_missed(self) -> bool:
@@ -119,6 +128,11 @@ class RunCounts(msgspec.Struct, frozen=True, kw_only=True):
         count = self.succeeded_after_crashes if self.writes is None else self.writes_after_crashes
         noun = "successful operation" if self.writes is None else "write"
         return f"{pluralize(count, noun)} with a server permanently down" if count else ""
+
+
+def after_warm_up(operations: int, tested: RunCounts | None) -> int:
+    """Subtract the warm-up from the number of operations in a run's history."""
+    return operations - (tested.warm_up_operations if tested else 0)
 
 
 def _sum(one: int | None, other: int | None) -> int | None:

@@ -11,6 +11,7 @@ from ..events.rows import Cells
 from ..formatting.labels import verdict_label
 from ..formatting.text import pluralize, sanitize_text
 from ..model.record import COMMAND_LABELS, RunRecord, Size, short_command_label
+from ..model.run_counts import after_warm_up
 from ..model.trace_summary import TableRow, TraceSummary
 from ..model.violation import Violation
 from .event_table import conclusion_lines, state_lines, stuck_lines, table_lines
@@ -41,8 +42,10 @@ def pass_lines(record: RunRecord, operations: int) -> list[Line]:
     if not record.summary or record.tested is None:  # Releases up to 0.8 stored only one long sentence.
         return [headline(record)]
     facts = [record.tested.summary]
-    if unsuccessful := operations - record.tested.succeeded:
+    if unsuccessful := after_warm_up(operations, record.tested) - record.tested.succeeded_after_warm_up:
         facts.append(f"{pluralize(unsuccessful, 'operation')} failed or timed out")
+    if record.tested.warm_up_succeeded < record.tested.warm_up_operations:  # The verdict's count is then surprising.
+        facts.append(record.warm_up_note)
     return [
         Line(f"{verdict_label(record.grade)}  {record.summary}", "good", verdict=True),
         *(Line(f"  {text}") for text in (*facts, *record.notes)),

@@ -56,7 +56,7 @@ def details(
         *finding_lines(record),
         *_liveness(record),
         *location_lines(record if smallest is None else smallest.record),
-        *_operations(history),
+        *_operations(record, history),
         *_faults(record, history),
         *(Line(f"warning: {sanitize_text(text)}", "unsure") for text in (*record.warnings, *history.warnings)),
         *(
@@ -228,12 +228,12 @@ def _liveness(record: "RunRecord") -> Iterator[Line]:
         yield Line(f"liveness: {sanitize_text(record.liveness.sentence)}", tone)
 
 
-def _operations(history: History) -> Iterator[Line]:
+def _operations(record: "RunRecord", history: History) -> Iterator[Line]:
     from splitbrain.histories.timings import timings_of
 
     from ..metrics.latency import counts, filled_columns
 
-    stats = counts(timings_of(history))
+    stats = counts(timings_of(history, record.warmed_at))
     columns = filled_columns(stats, median="median", p99="p99", longest="max")
     rows = [("operations", "", "count", *columns.values())]
     for row in stats:
@@ -242,6 +242,8 @@ def _operations(history: History) -> Iterator[Line]:
     yield Line("")
     for position, text in enumerate(aligned(rows, left=2)):
         yield Line(f"  {text}", "dim" if position == 0 else "plain")
+    if record.warm_up_note:
+        yield Line(f"  {record.warm_up_note}", "dim")
 
 
 def _faults(record: "RunRecord", history: History) -> Iterator[Line]:

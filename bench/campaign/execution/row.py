@@ -19,7 +19,7 @@ from splitbrain.reports.model.failure import Failure
 from splitbrain.reports.model.origin import Origin
 from splitbrain.reports.model.pass_rule import permits_pass
 from splitbrain.reports.model.record import Doubt, Grade
-from splitbrain.reports.model.run_counts import RunCounts
+from splitbrain.reports.model.run_counts import RunCounts, after_warm_up
 
 from ...definition.choices import with_choices
 from ...definition.recorded_walk import with_walk
@@ -81,7 +81,7 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
         cause: A text that similar failures share, such as "linearizable: stale read, of get". Empty if the run passed.
         sentence: The reason for the verdict, with the details of this run.
         found_by: The checks that detected the failure.
-        operations: The number of client operations.
+        operations: The number of client operations, including the warm-up.
         faults_hit: The number of faults that had an effect.
         started: The start, in Unix time.
         at: The campaign's elapsed seconds when the job finished.
@@ -216,6 +216,10 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
             return ""
         # `blamed` are the locations to which reruns have traced the failure.
         return ", then ".join(site for site in self.sites.blamed if kind_of(site) != STALL)
+
+    @property
+    def counted_operations(self) -> int:
+        return after_warm_up(self.operations, self.tested)
 
     @property
     def passed(self) -> bool:

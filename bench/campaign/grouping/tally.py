@@ -145,7 +145,7 @@ class Tally:
         self.by_system: dict[str, RunCounts] = {}
         """The summed run counters of each system."""
         self.operations: Counter[str] = Counter()
-        """The number of operations in the runs of each system."""
+        """The number of operations in the runs of each system, without their warm-ups."""
         self.warned: dict[str, tuple[int, ResultRow]] = {}
         """For each system, how many runs passed with a warning, and the first of them in the plan."""
         self.passing_examples: dict[str, ResultRow] = {}
@@ -176,7 +176,7 @@ class Tally:
         self.configurations.setdefault(configuration, Counter())[row.grade] += 1
 
         # What the run tested, by system.
-        self.operations[row.system] += row.operations
+        self.operations[row.system] += row.counted_operations
         if row.tested is not None:
             self.by_system[row.system] = self.by_system.get(row.system, RunCounts()) + row.tested
             self._assertion_counts.setdefault(row.system, AssertionCoverage()).add(row.assertions)

@@ -218,7 +218,7 @@ def _runs(directory: Path, plan: CampaignPlan, tally: Tally, passing: Iterable[i
             failure="" if row.passed else problem,
             system=tally.name_of(row.system),
             configuration=" · ".join(filter(None, configuration)),
-            operations=row.operations,
+            operations=row.counted_operations,
             faults=row.faults_hit,
             seconds=row.seconds,
             report=_report_url(directory, plan, row) if row.number in examples else "",

@@ -57,6 +57,7 @@ class RunData(msgspec.Struct, frozen=True, kw_only=True):
     starting_event: int | None  # The id of the event that is selected at first.
     span: tuple[int, int]
     origin: int  # The time that is shown as 0.
+    warmed_at: int  # The end of the warm-up, or 0.
     time_labels: list[tuple[int, str]] | None
     """The text of each time, if a history file has dates or plain numbers."""
     operations: list[OperationRow]
@@ -104,6 +105,7 @@ def run_data(run: CheckedRun, trace: Trace, counterexample: Evidence | None, *, 
         starting_event=opening.event.id if opening else None,
         span=(start, end),
         origin=clock.origin,
+        warmed_at=record.warmed_at,
         time_labels=None if clock.is_in_seconds else [(time, clock.at(time)) for time in sorted(set(times))],
         operations=operations,
         operations_span=(

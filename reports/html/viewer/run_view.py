@@ -141,6 +141,7 @@ class RunView:
             self.counterexample,
             cycle=bool(self.counterexample.cycle),
             has_result=self.run.has_result,
+            warmed_at=self.run.record.warmed_at,
         )
 
     @cached_property
@@ -160,9 +161,13 @@ class RunView:
     @cached_property
     def charts(self) -> Charts | None:
         history = self.run.history
-        if not (len(history) and has_durations(history)):
+        if not (len(history) and has_durations(history) and self.run.timings):
             return None
         return charts(self.run, self.axis, exact={operation.index for operation in self.data.operations})
+
+    @property
+    def counted_operations(self) -> int:
+        return sum(map(len, self.run.timings)) if self.run.record.warmed_at else len(self.run.history)
 
     @cached_property
     def latencies(self) -> Sequence[LatencyStats]:

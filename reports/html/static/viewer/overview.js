@@ -64,7 +64,9 @@ export class Overview {
       const bars = track.bars.filter((bar) => bar.start <= end && bar.end >= start);
       return element("div.intervals", {}, ...bars.map((bar) => this.#bar(bar, bars, width)));
     });
-    fill(this.drawing, tracks);
+    const { warmed_at: warmedAt } = this.store.run.data;
+    const shade = element("div.warm-up-shade", { style: this.axis.position(start, warmedAt) });
+    fill(this.drawing, warmedAt && warmedAt > start ? [shade, ...tracks] : tracks);
     this.#markSelection();
   }
 

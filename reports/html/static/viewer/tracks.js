@@ -18,6 +18,7 @@ const MOST_TRACKS = 6;
  */
 export function tracksOf(run, expandedGroups) {
   const tracks = [
+    warmUpTrack(run),
     ...faultTracks(run),
     ...clientTracks(run),
     ...serverTracks(run, expandedGroups),
@@ -25,6 +26,12 @@ export function tracksOf(run, expandedGroups) {
     windowTrack(run),
   ];
   return tracks.filter((track) => track.bars.length > 0);
+}
+
+/** @param {Run} run @returns {Track} */
+function warmUpTrack({ data }) {
+  const bar = { start: data.span[0], end: data.warmed_at, text: "warm-up", style: "warm-up" };
+  return { name: "warm-up", bars: data.warmed_at ? [bar] : [] };
 }
 
 /** @param {Run} run @returns {Track[]} */

@@ -105,6 +105,7 @@ export type RunData = {
   starting_event: number | null;
   span: Range;
   origin: number;
+  warmed_at: number;
   time_labels: [number, string][] | null;
   operations: Operation[];
   operations_span: Range;
