@@ -148,6 +148,7 @@ def run_campaign(settings: CampaignSettings, console: CampaignConsole) -> Campai
 
         # Report to the terminal and as HTML.
         session.show_table()
+        tally.outlook = search.outlook()
         console.show_summary(triage)
         time_summary = terminal.time_spent(session.seconds, session.saving_seconds)
         page_content = partial(

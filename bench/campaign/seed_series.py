@@ -11,6 +11,7 @@ An *early* row reports a failure that its job is still analyzing.
 
 from collections.abc import Iterator
 from contextlib import AbstractContextManager
+from dataclasses import replace as changed
 from pathlib import Path
 from shutil import rmtree
 from typing import Final, Protocol
@@ -28,6 +29,7 @@ from ..search.search_run import LOCALIZATION_SECONDS
 from ..slow_run import explaining_slow_run
 from ..storage.run_directory import run_path
 from .execution.early_verdicts import EarlyVerdicts
+from .execution.forecast import Outlook
 from .execution.in_process import InProcessExecutor
 from .execution.job import Job
 from .execution.loop import run_jobs
@@ -98,11 +100,18 @@ class SeriesRunner:
             for row in self._early.unfinished():
                 self._on_result(row)
             self._search.save(last=self._series.count - 1)
+            if self._series.count:
+                self._series.tally.outlook = self._outlook()
 
     @property
     def last_failure(self) -> RunResult | None:
         """The result of the last run in this process, if it has failed. Workers send only rows."""
         return self._in_process.last_failure
+
+    def _outlook(self) -> Outlook:
+        if self._series.until_failure:
+            return self._search.outlook()
+        return changed(SearchJobs([self._first], None).outlook(), is_search=False)
 
     def _run(self) -> None:
         remaining = self._jobs()

@@ -325,9 +325,8 @@ def _without_violation(path: Path, record: RunRecord, *, lists_events: bool) -> 
     outcome = "confirmed" if record.unconfirmed_failure or record.reason_code == REFUSED_MOVE else "found"
     yield Line(f"No violation was {outcome}, but the run does not pass. The verdict line above states the reason.")
     if record.tested is not None:
-        yield Line(
-            f"Tested: {pluralize(record.tested.succeeded_after_warm_up, 'successful operation')}, {record.tested.phrase}"
-        )
+        succeeded = pluralize(record.tested.succeeded_after_warm_up, "successful operation")
+        yield Line(f"Tested: {succeeded}, {record.tested.phrase}")
         if record.effects:
             yield Line(f"Faults with an effect: {record.tested.families or 'none'}")
     if not lists_events:

@@ -223,9 +223,8 @@ def _progress(result: RunResult) -> str:
     """The size of the smallest run so far."""
     operations = pluralize(len(result.history), "operation")
     faults = pluralize(result.record.faults_begun, "fault")
-    # A quorum churn run (`walk`) is measured in steps (scenes) instead of seconds.
     if result.plan.walk:
-        length = pluralize(len(result.plan.walk), "scene")
+        length = f"{pluralize(len(result.plan.walk), 'step')} of quorum churn"
     else:
         length = f"{result.test.time / SECOND:.1f} s of simulated time"
     return f"it fails with {operations} and {faults} in {length}"

@@ -15,7 +15,7 @@ the position of the next run to add: among all runs, and among the crash-point r
 """
 
 from collections import Counter
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace as changed
 
 from msgspec.structs import replace
@@ -92,7 +92,6 @@ class Scheduler:
         self._runs: dict[RunKind, list[int]] = {kind: [] for kind in ("drawn", *kinds)}
         """The numbers of each strategy's runs."""
         self._outcomes: dict[int, tuple[int, RunCoverage]] = {}
-        """The work and the coverage of each finished run, by its number."""
 
     def is_ready(self, number: int) -> bool:
         """Return whether all runs that this run's plan depends on have ended."""
@@ -123,6 +122,11 @@ class Scheduler:
         """Record a finished run, which may be from before the campaign was resumed."""
         # Planning does not use these three lists.
         self._outcomes[number] = work, replace(coverage, seen=(), operations=(), interrupted=())
+
+    @property
+    def outcomes(self) -> Mapping[int, tuple[int, RunCoverage]]:
+        """The work and the coverage of each finished run, by its number."""
+        return self._outcomes
 
     def final_table(self, last: float) -> CoverageTable:
         """The table with all runs up to the number `last`. No run may follow."""

@@ -46,7 +46,7 @@ MAX_LINE_LENGTH: Final = 88
 WHY_FOLDER: Final = "A Test reads its defaults from its system, so it is created in the directory of its run."
 WHY_ORIGINAL: Final = "The run before shrinking, which depends less on exact timing. To search further:"
 GLOSSARY: Final = {
-    "walk": "a series of failovers. Each Scene waits for `writes` writes and `packets` packets, then makes one server "
+    "walk": "quorum churn. Each Scene is a step: it waits for `writes` writes and `packets` packets, makes one server "
     "unavailable and restores another.",
     "stranded": "the number of writes sent to that server once it is cut off.",
     "unit": "the fault's ID, which seeds its random choices.",

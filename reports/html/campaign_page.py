@@ -120,6 +120,7 @@ class Overview:
     origin: str  # The code versions, for the footer.
     caveats: Sequence[str] = ()
     totals: Sequence[SystemTotals] = ()
+    coverage: Sequence[str] = ()  # What the search has tried, and what it has not reached.
 
     @property
     def totals_columns(self) -> list[str]:

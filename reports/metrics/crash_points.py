@@ -113,7 +113,7 @@ def location_label(effects: Iterable[Effect]) -> str:
     families = {effect.family for effect in effects if effect.place is not None}
     if "stall" in families:
         return "Race location"
-    return "Crash point" if families else "Fault sequence"  # Without such faults, `place` lists quorum changes.
+    return "Crash point" if families else "Fault sequence"  # Without such faults, `place` lists quorum churn steps.
 
 
 def describe_locations(effects: Iterable[Effect], others: Sequence[Effect] = ()) -> str:

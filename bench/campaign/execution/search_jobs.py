@@ -8,7 +8,9 @@ external programs (`is_traced`), a *coverage table* in the `runs` directory reme
 commands.
 """
 
+from collections import defaultdict
 from collections.abc import Collection, Sequence
+from copy import deepcopy
 from math import inf
 from pathlib import Path
 from typing import get_args
@@ -16,6 +18,7 @@ from typing import get_args
 from msgspec.structs import replace
 
 from splitbrain.errors import ContractError
+from splitbrain.nemesis.selection import is_swarm
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.search_cost import RunKind
 
@@ -27,7 +30,9 @@ from ...search.knob_choice import draw_knobs, open_knobs, with_knobs
 from ...search.scheduler import Scheduler, kinds_of, rotation_of
 from ...search.workload_choice import open_workloads, workload_for
 from ...storage.file_names import SITES
+from .forecast import Forecast, Outlook, forecast
 from .job import Job
+from .plan import CampaignPlan
 from .row import ResultRow
 
 
@@ -35,17 +40,18 @@ class SearchJobs:
     """Holds a scheduler for each searched test. `tests` run round-robin, as in a `CampaignPlan`.
 
     The initial coverage tables are copied to the `campaign` directory: a resumed campaign reports all its rows again,
-    and the tables in `runs` may already include them. Benchmarks use `only` to restrict the run kinds. Raises
-    RunDirectoryError if a table cannot be read.
+    and the tables in `runs` may already include them. Without `runs`, the tables are empty and not saved.
+    Benchmarks use `only` to restrict the run kinds. Raises RunDirectoryError if a table cannot be read.
     """
 
     def __init__(
         self,
         tests: Sequence[Job],
-        runs: Path,
+        runs: Path | None,
         campaign: Path | None = None,
         only: Collection[RunKind] = get_args(RunKind),
     ) -> None:
+        self._tests = tests
         self._runs_dir = runs
         self._test_count = len(tests) or 1
         self._rotations = [rotation_of(job.test) for job in tests]
@@ -55,16 +61,16 @@ class SearchJobs:
         kinds = [kinds_of(job.test) for job in tests]
         searched = {index: job for index, job in enumerate(tests) if kinds[index] != ("drawn",)}
         self._table_keys = {index: key_of(job.test) for index, job in searched.items() if is_traced(job.test)}
-        if campaign is not None and self._table_keys and not (campaign / SITES).exists():
+        if runs and campaign and self._table_keys and not (campaign / SITES).exists():
             write_tables(campaign, {key: read_table(runs, key) for key in self._table_keys.values()})
         self._schedulers: dict[int, Scheduler] = {}
         for index, job in searched.items():
             allowed_kinds = [kind for kind in kinds[index] if kind in only]
-            table = (
-                read_table(campaign or runs, self._table_keys[index]) if index in self._table_keys else CoverageTable()
-            )
+            key = self._table_keys.get(index)
+            table = read_table(campaign or runs, key) if runs and key else CoverageTable()
             # The search must not change the `fixed` test fields, which the user has set.
             self._schedulers[index] = Scheduler(job.test, allowed_kinds, table, job.fixed)
+        self._initial_schedulers = deepcopy(self._schedulers)
 
     def is_ready(self, job: Job) -> bool:
         """Return whether all runs that this job depends on have finished."""
@@ -75,8 +81,46 @@ class SearchJobs:
         """Apply the search's choices to a job, which must be the first ready job of its test."""
         if not self._rotations:
             return job
+        return self._planned(job, self._schedulers.get(job.number % self._test_count))
+
+    def outlook(self) -> Outlook:
+        """Predict the further runs of each test. This does not affect the search."""
+        forecasts: defaultdict[str, list[Forecast]] = defaultdict(list)
+        with_default_faults = set()
+        for index, test in enumerate(job.test for job in self._tests):
+            if not (test.schedule or test.plan or test.probe):
+                forecasts[test.system].append(self._forecast(index) if index in self._schedulers else Forecast())
+                if is_swarm(test.faults):
+                    with_default_faults.add(test.system)
+        return Outlook(dict(forecasts), frozenset(with_default_faults))
+
+    def on_result(self, row: ResultRow) -> None:
+        """Report a finished job to its scheduler."""
+        run_number, test_index = divmod(row.number, self._test_count)
+        if test_index in self._schedulers:
+            self._schedulers[test_index].learn(
+                run_number, row.effort.work if row.effort else 0, row.sites or RunCoverage()
+            )
+
+    def save(self, last: float = inf) -> None:
+        """Store the coverage of the jobs up to number `last`. Raises RunDirectoryError on failure."""
+        keys = self._table_keys.items()
+        # Convert the job number `last` to each test's run number.
+        tables = {key: self._schedulers[index].final_table((last - index) / self._test_count) for index, key in keys}
+        if tables and self._runs_dir:
+            write_tables(self._runs_dir, tables)
+
+    def _forecast(self, index: int) -> Forecast:
+        scheduler = deepcopy(self._initial_schedulers[index])
+        plan = CampaignPlan(tests=tuple(self._tests))
+
+        def planned(run_number: int) -> Job:
+            return self._planned(plan.job(run_number * self._test_count + index), scheduler)
+
+        return forecast(scheduler, self._schedulers[index].outcomes, planned)
+
+    def _planned(self, job: Job, scheduler: Scheduler | None) -> Job:
         run_number, test_index = divmod(job.number, self._test_count)
-        scheduler = self._schedulers.get(test_index)
         variant = (
             scheduler.variant_of(run_number) if scheduler else self._rotations[test_index].independent_run(run_number)
         )
@@ -98,22 +142,6 @@ class SearchJobs:
             localizes=planned_run.needs_search_run,
             skip_localization=planned_run.skip_localization,
         )
-
-    def on_result(self, row: ResultRow) -> None:
-        """Report a finished job to its scheduler."""
-        run_number, test_index = divmod(row.number, self._test_count)
-        if test_index in self._schedulers:
-            self._schedulers[test_index].learn(
-                run_number, row.effort.work if row.effort else 0, row.sites or RunCoverage()
-            )
-
-    def save(self, last: float = inf) -> None:
-        """Store the coverage of the jobs up to number `last`. Raises RunDirectoryError on failure."""
-        keys = self._table_keys.items()
-        # Convert the job number `last` to each test's run number.
-        tables = {key: self._schedulers[index].final_table((last - index) / self._test_count) for index, key in keys}
-        if tables:
-            write_tables(self._runs_dir, tables)
 
 
 def _with_test(job: Job, test: Test) -> Job:

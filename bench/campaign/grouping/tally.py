@@ -20,17 +20,17 @@ from splitbrain.reports.formatting.normalize import normalize_message
 from splitbrain.reports.formatting.text import pluralize
 from splitbrain.reports.metrics.branches import Branches
 from splitbrain.reports.metrics.crash_points import RunCoverage, SiteCoverage
-from splitbrain.reports.metrics.handlers import KNOB_ADVICE, HandlerCoverage
-from splitbrain.reports.metrics.search_cost import SearchTotals
+from splitbrain.reports.metrics.handlers import HandlerCoverage
 from splitbrain.reports.model.assertions import AssertionCoverage, Share
 from splitbrain.reports.model.pass_rule import Scope, permits_pass
 from splitbrain.reports.model.run_counts import RunCounts
 
-from ...definition.catalogue import SYSTEMS
 from ...exit_codes import INVALID, VALID, worst
+from ..execution.forecast import Outlook
 from ..execution.row import INCONCLUSIVE, Arcs, ResultRow
 from .caveats import CaveatCounts
 from .signature import FailureSignature, is_known
+from .tried import TriedFeatures
 
 GRADES: Final = ("valid", "invalid", "crashed", "inconclusive")
 """The columns that the summary table always has. Others are added when a run needs them."""
@@ -155,8 +155,10 @@ class Tally:
         """The first seed and warning of each ignored failure, by system and normalized message."""
         self.sites: dict[str, SiteCoverage] = {}
         """The crash-point coverage of each system."""
-        self.efforts: dict[str, SearchTotals] = {}
-        """The total search effort of each system."""
+        self.tried: dict[str, TriedFeatures] = {}
+        """The features of each system's runs that passed or failed."""
+        self.outlook = Outlook()
+        """Set after the last run."""
         self._arcs: dict[str, dict[str, set[tuple[int, int]]]] = {}
         self._handlers: dict[str, HandlerCoverage] = {}
         self._lacks_handlers: set[str] = set()  # The systems with a run that recorded none, so that any may have run.
@@ -182,8 +184,8 @@ class Tally:
             self._assertion_counts.setdefault(row.system, AssertionCoverage()).add(row.assertions)
         if row.sites is not None:
             self.sites.setdefault(row.system, SiteCoverage()).add(row.sites)
-        if row.effort and row.grade != "interrupted":
-            self.efforts.setdefault(row.system, SearchTotals()).add(row.effort)
+        if row.exit_code in (VALID, INVALID):
+            self.tried.setdefault(row.system, TriedFeatures()).add(row)
         self._add_handlers(row)
         if row.arcs is not None:
             files = self._arcs.setdefault(row.system, {})
@@ -238,14 +240,14 @@ class Tally:
         return [f"{self.name_of(each.system)}: {each.sentence}" for each in self.caveats.warnings()]
 
     @property
-    def handler_sentences(self) -> list[str]:
-        """One line for each system without failures that has message handlers which no run reached."""
+    def unreached_handlers(self) -> dict[str, HandlerCoverage]:
+        """The coverage of each system without failures that has message handlers which no run reached."""
         failing = {bucket.signature.system for bucket in self.buckets.values() if bucket.failed and not bucket.known}
-        return [
-            f"{self.name_of(system)}: {handlers.sentence}{'' if system in SYSTEMS else KNOB_ADVICE}"
+        return {
+            system: handlers
             for system, handlers in sorted(self._handlers.items())
             if handlers.unreached and system not in failing | self._lacks_handlers
-        ]
+        }
 
     def new_handlers(self, row: ResultRow) -> HandlerCoverage | UnsetType:
         """Return the part of the row's handler coverage that is new for its system."""

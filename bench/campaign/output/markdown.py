@@ -10,6 +10,7 @@ from splitbrain.reports.model.assertions import shares_sentence
 
 from ..grouping.failure_groups import FailureGroup
 from ..tracking.triage import Triage
+from .search_coverage import coverage_sentences
 from .terminal import (
     absence_sentences,
     counted_name,
@@ -38,7 +39,7 @@ def markdown(name: str, triage: Triage) -> str:
     lines += [_row(row) for row in rows]
     for system, tested in sorted(tally.by_system.items()):
         lines += ["", _cell(tally.name_of(system)) + ": " + _escaped(printable(tested_sentence(tested)))]
-    for sentence in (*tally.caveat_sentences, *tally.handler_sentences):
+    for sentence in (*coverage_sentences(tally), *tally.caveat_sentences):
         lines += ["", _escaped(printable(sentence))]
     for system, shares in tally.assertions.items():  # A share says how many runs met an assertion.
         lines += ["", f"Assertions in {_cell(tally.name_of(system))}: {shares_sentence(shares)}", ""]

@@ -28,6 +28,7 @@ from ..grouping.failure_groups import FailureGroup
 from ..grouping.tally import Tally
 from ..tracking.failure_db import StatusEntry, tone_of
 from ..tracking.triage import Triage, UnseenFailure
+from .search_coverage import coverage_sentences
 from .stored_groups import saved_example, tracked_group_row, trend
 from .terminal import (
     absence_sentences,
@@ -94,6 +95,7 @@ def overview(
         origin=origin,
         caveats=tally.caveat_sentences,
         totals=totals,
+        coverage=coverage_sentences(tally),
     )
 
 

@@ -14,7 +14,6 @@ from splitbrain.nemesis.fault import Effect
 from splitbrain.reports.formatting.labels import group_name, status_name, verdict_label, verdict_name
 from splitbrain.reports.formatting.text import pluralize as number_of
 from splitbrain.reports.formatting.text import sanitize_text
-from splitbrain.reports.metrics.crash_points import SiteCoverage
 from splitbrain.reports.model.assertions import Share, shares_sentence
 from splitbrain.reports.model.run_counts import RunCounts
 from splitbrain.reports.terminal.line import TONES, Line, Tone
@@ -28,6 +27,7 @@ from ..grouping.tally import SignatureBucket, Tally
 from ..tracking.failure_db import tone_of
 from ..tracking.resolution import missing_passes
 from ..tracking.triage import Triage, UnseenFailure
+from .search_coverage import coverage_sentences
 from .totals_table import totals_table
 
 MAX_GROUPS: Final = 20
@@ -212,7 +212,7 @@ def tested_sentence(tested: RunCounts) -> str:
 
 
 def totals(tally: Tally, *, verbose: bool = False) -> Iterator[Line]:
-    """For each system, its warnings, and the assertions and branches not reached. `verbose` adds all counts."""
+    """What the runs covered, and each system's warnings, assertions and branches. `verbose` adds all counts."""
 
     def name(system: str) -> str:
         return sanitize_text(tally.name_of(system))
@@ -223,10 +223,7 @@ def totals(tally: Tally, *, verbose: bool = False) -> Iterator[Line]:
             yield Line(f"{name(system)}: {tested_sentence(tested)}", "unsure" if tested.failover_missed else "plain")
         elif tested.failover_missed and system not in with_failover_caveat:
             yield Line(f"{name(system)}: {NO_FAILOVER}", "unsure")
-    for system, efforts in sorted(tally.efforts.items()):
-        # Describe the search if it has crash-point coverage (`sites`) or dense walks. "drawn" means random faults.
-        if system in tally.sites or efforts.steps or (verbose and efforts.runs.keys() != {"drawn"}):
-            yield Line(f"{name(system)}: {efforts.sentence(tally.sites.get(system, SiteCoverage()))}")
+    yield from map(Line, coverage_sentences(tally, verbose=verbose))
     for system, sites in sorted(tally.sites.items()):
         if verbose and sites.tried:
             yield Line(f"{name(system)}: {sites.sentence}")
@@ -236,7 +233,6 @@ def totals(tally: Tally, *, verbose: bool = False) -> Iterator[Line]:
         for text in example.other_warnings:
             yield Line(f"warning: {name(system)}, seed {example.seed}: {sanitize_text(text, 1_000)}{others}", "unsure")
     yield from (Line(text, "unsure") for text in tally.caveat_sentences)
-    yield from (Line(sanitize_text(text, 1_000), "dim") for text in tally.handler_sentences)
     yield from ignored_lines(tally)
     for system, shares in tally.assertions.items():
         yield from _assertion_lines(tally.name_of(system), shares)

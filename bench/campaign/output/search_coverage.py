@@ -1,0 +1,120 @@
+"""Says in at most three lines what a pass covers:
+
+    Tried: crash-point injection (15 of 23 points), random faults (9 types), quorum churn (14 steps), skipped time
+    Not reached: large values, 5 servers. About 10 more runs would reach them (--seeds 13)
+    myraft: no message reached Server.on_Install
+
+A feature that concerns only some of the systems follows their names.
+"""
+
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterator, Mapping
+from typing import Final
+
+from splitbrain.reports.formatting.labels import fault_name
+from splitbrain.reports.formatting.text import pluralize, sanitize_text
+from splitbrain.reports.metrics.crash_points import SiteCoverage
+from splitbrain.reports.metrics.handlers import KNOB_ADVICE
+from splitbrain.support.lists import listed
+
+from ...definition.catalogue import SYSTEMS
+from ...search.features import LABELS
+from ..execution.forecast import Estimate
+from ..grouping.tally import Tally
+
+MAX_NAMED: Final = 3
+"""More systems or fault types than this are only counted."""
+
+
+def coverage_sentences(tally: Tally, *, verbose: bool = False) -> list[str]:
+    """After a failure, only `verbose` lists what was tried."""
+    outlook = tally.outlook
+    tried = {system: tally.tried[system].names for system in outlook.forecasts if system in tally.tried}
+    sentences = []
+    if verbose or not tally.failures:
+        sentences.append(_tried(tally, tried))
+    if not tally.failures:
+        sentences.append(_not_reached(tally, tried))
+    sentences.append(_unreached_handlers(tally, verbose=verbose))
+    return [sentence for sentence in sentences if sentence]
+
+
+def _tried(tally: Tally, tried: Mapping[str, set[str]]) -> str:
+    def with_counts(feature: str, systems: Collection[str]) -> str:
+        counts = _counts(tally, feature, systems)
+        return f"{LABELS[feature]} ({counts})" if counts else LABELS[feature]
+
+    missed = {
+        system: {name for forecast in tally.outlook.forecasts[system] for name in forecast.attempted} - names
+        for system, names in tried.items()
+    }
+    parts = (("Tried", _features(tally, tried, with_counts)), ("Planned without effect", _features(tally, missed)))
+    return ". ".join(f"{heading}: {text}" for heading, text in parts if text)
+
+
+def _not_reached(tally: Tally, tried: Mapping[str, set[str]]) -> str:
+    estimates = {system: dict(_earliest(tally, system, names)) for system, names in tried.items()}
+    needed = [estimate for by_feature in estimates.values() for estimate in by_feature.values()]
+    if not needed:
+        return ""
+    seeds, more = max(needed)
+    them = "it" if len({name for by_feature in estimates.values() for name in by_feature}) == 1 else "them"
+    if tally.outlook.is_search:
+        each = " per configuration" if len(tally.runs) > 1 else ""
+        advice = f"About {pluralize(more, 'more run')}{each} would reach {them} (--seeds {seeds})"
+    else:
+        advice = f"A search would reach {them} in about {pluralize(seeds, 'run')} (--until-failure --seeds {seeds})"
+    return f"Not reached: {_features(tally, estimates)}. {advice}"
+
+
+def _earliest(tally: Tally, system: str, tried: set[str]) -> Iterator[tuple[str, Estimate]]:
+    """Yield each feature that the system has not had, with the estimate of the test that would have it first."""
+    forecasts = tally.outlook.forecasts[system]
+    for feature in LABELS.keys() - tried:
+        if estimates := [forecast.upcoming[feature] for forecast in forecasts if feature in forecast.upcoming]:
+            yield feature, min(estimates)
+
+
+def _features(
+    tally: Tally,
+    by_system: Mapping[str, Collection[str]],
+    label: Callable[[str, Collection[str]], str] = lambda feature, _: LABELS[feature],
+) -> str:
+    """Such as `random faults; in paxos and raft: quorum churn, 5 servers`."""
+    groups: defaultdict[tuple[str, ...], list[str]] = defaultdict(list)
+    for feature in LABELS:
+        if systems := tuple(sorted(system for system, features in by_system.items() if feature in features)):
+            groups[systems].append(label(feature, systems))
+    parts = []
+    for systems in sorted(groups, key=len, reverse=True):
+        names = listed(sanitize_text(tally.name_of(system)) for system in systems)
+        where = f"in {names if len(systems) <= MAX_NAMED else pluralize(len(systems), 'system')}: "
+        parts.append((where if len(systems) < len(tally.operations) else "") + ", ".join(groups[systems]))
+    return "; ".join(parts)
+
+
+def _counts(tally: Tally, feature: str, systems: Collection[str]) -> str:
+    """How much of a strategy the systems have had, or "" if it has no measure."""
+    sites = [tally.sites.get(system, SiteCoverage()) for system in systems]
+    if feature == "aimed":
+        tried, seen = sum(len(each.tried) for each in sites), sum(len(each.seen) for each in sites)
+        return f"{tried:,} of {pluralize(seen, 'point')}" if seen else "saw no file changes"
+    if feature == "stall":
+        return pluralize(sum(len(each.stalled) for each in sites), "location")
+    if feature in ("walk", "dense"):
+        return pluralize(sum(tally.tried[system].steps[feature] for system in systems), "step")
+    if feature == "drawn":
+        types = sorted({fault_name(name) for system in systems for name in tally.tried[system].random_fault_types})
+        return ", ".join(types) if len(types) <= MAX_NAMED else f"{len(types)} types"
+    return ""
+
+
+def _unreached_handlers(tally: Tally, *, verbose: bool) -> str:
+    """Nothing shows which faults a handler needs, so a test that narrows the faults lists it only if `verbose`."""
+    shown = {
+        system: handlers
+        for system, handlers in tally.unreached_handlers.items()
+        if verbose or system in tally.outlook.with_default_faults
+    }
+    text = "; ".join(f"{tally.name_of(system)}: {handlers.sentence}" for system, handlers in shown.items())
+    return sanitize_text(text, 1_000) + ("" if shown.keys() <= SYSTEMS.keys() else KNOB_ADVICE)
