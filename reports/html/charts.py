@@ -96,19 +96,22 @@ def charts(run: CheckedRun, axis: Axis, exact: Iterable[int]) -> Charts:
     exact_rows = {*rows_of_indexes(run.history, exact)}
     operations = sum(map(len, timings))
     intervals = Intervals.for_operations(axis.first, axis.last, operations)
+    # The quantiles and rates begin after the warm-up, at the x `left`.
+    counted = Intervals.for_operations(run.counted_from or axis.first, axis.last, operations)
+    left = _x(intervals, counted.first)
     scale = LatencyScale.of(timings)
     is_sparse = operations <= MAX_SPARSE_POINTS
 
     def plots(name: str, groups: Sequence[Timings], points: Mapping[str, str]) -> OperationPlots:
         lines = {
-            f"quantile q{fraction * 100:.0f}": _steps(latencies, scale.y)
-            for fraction, latencies in quantiles(groups, intervals).items()
+            f"quantile q{fraction * 100:.0f}": _steps(latencies, scale.y, left)
+            for fraction, latencies in quantiles(groups, counted).items()
         }
         ring = None
         if run.culprit is not None and any(group.f == run.culprit.f for group in groups):
             ring = _x(intervals, run.culprit.invoked), scale.y(_latency(run.culprit))
         latency = Plot(scale.height, scale.labels, {**lines, **points} if is_sparse else {**points, **lines}, ring)
-        return OperationPlots(name, sum(map(len, groups)), latency, _rate_plot(groups, intervals))
+        return OperationPlots(name, sum(map(len, groups)), latency, _rate_plot(groups, counted, left))
 
     kinds = [
         plots(name, groups, _points(groups, intervals, scale, exact_rows)) for name, groups in _by_type(timings).items()
@@ -123,7 +126,7 @@ def charts(run: CheckedRun, axis: Axis, exact: Iterable[int]) -> Charts:
         kinds=kinds,
         is_sparse=is_sparse,
         violation=None if run.violated_at is None else _x(intervals, run.violated_at),
-        interval=intervals.width,
+        interval=counted.width,
         unit=axis.labels.unit if axis.labels.times == "numbers" else None,
     )
 
@@ -221,7 +224,7 @@ def _points(
     return {f"points {outcome}": _dots(points[outcome]) for outcome in DRAWING_ORDER if outcome in points}
 
 
-def _rate_plot(timings: Sequence[Timings], intervals: Intervals) -> Plot:
+def _rate_plot(timings: Sequence[Timings], intervals: Intervals, left: float) -> Plot:
     per_second = rates(timings, intervals)
     highest = max(map(max, per_second.values()))
     round_numbers = (digit * 10.0**power for power in count(floor(log10(highest))) for digit in (1, 2, 3, 4, 6, 8))
@@ -231,9 +234,9 @@ def _rate_plot(timings: Sequence[Timings], intervals: Intervals) -> Plot:
         """Round up, so that a positive rate stays above the zero line."""
         return RATE_HEIGHT - ceil(RATE_HEIGHT * rate / top)
 
-    paths = {"rate ok": _steps(per_second.pop("ok", [0.0]), y)}
+    paths = {"rate ok": _steps(per_second.pop("ok", [0.0]), y, left)}
     for outcome, values in per_second.items():  # Omit failure rates of 0, which would cover a success rate of 0.
-        paths[f"rate {outcome}"] = _steps([rate or None for rate in values], y)
+        paths[f"rate {outcome}"] = _steps([rate or None for rate in values], y, left)
     label = f"{top / 1000:,.0f}k/s" if top >= 1000 else f"{top:g}/s"
     return Plot(RATE_HEIGHT, {0: label, RATE_HEIGHT: "0/s"}, paths)
 
@@ -264,12 +267,12 @@ def _strokes(ys: Sequence[int]) -> Iterator[tuple[int, int]]:
     yield top, ys[-1]
 
 
-def _steps(values: Sequence[T | None], y: Callable[[T], int]) -> str:
-    """Return the SVG path of a step function, with gaps where a value is None."""
+def _steps(values: Sequence[T | None], y: Callable[[T], int], left: float) -> str:
+    """Return the SVG path of a step function from the x `left`, with gaps where a value is None."""
     path = []
     for number, value in enumerate(values):
         if value is not None:
-            start, stop = (round(SPAN * edge / len(values), 1) for edge in (number, number + 1))
+            start, stop = (round(left + (SPAN - left) * edge / len(values), 1) for edge in (number, number + 1))
             is_joined = number > 0 and values[number - 1] is not None
             path.append(f"V{y(value)}H{stop:g}" if is_joined else f"M{start:g} {y(value)}H{stop:g}")
     return "".join(path)

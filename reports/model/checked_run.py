@@ -44,11 +44,16 @@ class CheckedRun:
         return client_names(one_per_client(self.history), self.history.labels)
 
     @cached_property
-    def timings(self) -> Sequence[Timings]:
-        """The operations after the warm-up, or all if the violation lies within it."""
-        since = self.record.warmed_at
+    def counted_from(self) -> int:
+        """The end of the warm-up, or 0 if there is none or the violation lies within it."""
+        if not self.record.warmed_at:
+            return 0
         start = self.culprit.invoked if self.culprit else self.violated_at
-        return timings_of(self.history, since if start is None or start >= since else 0)
+        return self.record.warmed_at if start is None or start >= self.record.warmed_at else 0
+
+    @cached_property
+    def timings(self) -> Sequence[Timings]:
+        return timings_of(self.history, self.counted_from)
 
     def has_result(self, operation: Operation) -> bool:
         """Return whether operations of this type return a value, so that a missing output is shown as null."""

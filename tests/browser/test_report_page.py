@@ -65,6 +65,17 @@ def test_a_passing_run_opens_on_its_summary(viewer: Viewer, tmp_path: Path) -> N
     assert viewer.rows
 
 
+def test_the_warm_up_is_shaded_until_the_zoom_leaves_it(viewer: Viewer) -> None:
+    history = build([(0, "write", 1, None, "fail", 0, 10), (0, "write", 2, None, "ok", 900, 1000)])
+    viewer.open(render(record(warmed_at=200 * MS, ended_at=1000 * MS), history, []))
+    assert viewer.texts(".interval.warm-up") == ["warm-up"]
+    shade, track = (viewer.page.locator(name).first.bounding_box() for name in (".warm-up-shade", ".intervals"))
+    assert shade["width"] / track["width"] == pytest.approx(0.2, abs=0.01)
+    viewer.page.locator(".interval.ok").click()
+    viewer.page.get_by_title("Zoom in", exact=True).click()
+    viewer.page.locator(".warm-up-shade").wait_for(state="detached")
+
+
 def test_an_empty_history(viewer: Viewer) -> None:
     viewer.open(render_check("empty", History(), [], ("vacuous", "it is empty")))
     viewer.page.keyboard.type("/v")

@@ -18,12 +18,13 @@ from typing import get_args
 from msgspec.structs import replace
 
 from splitbrain.errors import ContractError
-from splitbrain.nemesis.selection import is_swarm
+from splitbrain.nemesis.selection import allowed, is_swarm
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.search_cost import RunKind
 
 from ...definition.choices import with_choices
 from ...definition.test import Test, run_id
+from ...runner.preparation import resolve
 from ...search.coverage_table import CoverageTable, key_of, read_table, write_tables
 from ...search.crash_points.planning import is_traced
 from ...search.knob_choice import draw_knobs, open_knobs, with_knobs
@@ -90,7 +91,7 @@ class SearchJobs:
         for index, test in enumerate(job.test for job in self._tests):
             if not (test.schedule or test.plan or test.probe):
                 forecasts[test.system].append(self._forecast(index) if index in self._schedulers else Forecast())
-                if is_swarm(test.faults):
+                if _has_default_faults(test):
                     with_default_faults.add(test.system)
         return Outlook(dict(forecasts), frozenset(with_default_faults))
 
@@ -142,6 +143,11 @@ class SearchJobs:
             localizes=planned_run.needs_search_run,
             skip_localization=planned_run.skip_localization,
         )
+
+
+def _has_default_faults(test: Test) -> bool:
+    """A system that tolerates no faults needs `--faults none`, which then excludes nothing."""
+    return is_swarm(test.faults) or not allowed(resolve(test)[0].fault_model)
 
 
 def _with_test(job: Job, test: Test) -> Job:

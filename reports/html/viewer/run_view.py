@@ -167,7 +167,7 @@ class RunView:
 
     @property
     def counted_operations(self) -> int:
-        return sum(map(len, self.run.timings)) if self.run.record.warmed_at else len(self.run.history)
+        return sum(map(len, self.run.timings)) if self.run.counted_from else len(self.run.history)
 
     @cached_property
     def latencies(self) -> Sequence[LatencyStats]:

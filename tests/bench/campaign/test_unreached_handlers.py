@@ -30,24 +30,24 @@ def row_with(compact_after: int) -> ResultRow:
     return run_job(Job(test=test))
 
 
-def sentences(*rows: ResultRow) -> list[str]:
+def unreached(*rows: ResultRow) -> list[str]:
     tally = Tally()
     for row in rows:
         tally.add(replace(row, handlers=tally.new_handlers(row)))
-    return tally.handler_sentences
+    return [name for handlers in tally.unreached_handlers.values() for name in handlers.unreached]
 
 
 def test_one_run_suffices_to_reach_a_handler() -> None:
     high, low = row_with(1000), row_with(1)
     assert high.handlers.unreached == ("Log.on_Compact",)
-    assert sentences(high, high)
-    assert not sentences(high, low)
-    assert not sentences(low, high)
+    assert unreached(high, high)
+    assert not unreached(high, low)
+    assert not unreached(low, high)
 
 
 def test_a_row_without_data_may_have_reached_any_handler() -> None:
     row = row_with(1000)
-    assert not sentences(replace(row, handlers=UNSET), row)
+    assert not unreached(replace(row, handlers=UNSET), row)
 
 
 def test_a_handler_that_is_called_directly_is_not_listed() -> None:
@@ -61,3 +61,11 @@ def test_searches_print_one_line(cli, command: str, lines: int) -> None:
     result = cli(f"{command} compacting_nodes:without_knobs --faults none --seed 1 --seeds 2 -j1")
     assert result.exit_code == 0
     assert result.stdout.count("no message reached Log.on_Compact; ") == lines
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("in_tmp_path")
+@pytest.mark.parametrize(("options", "is_listed"), [("", True), ("--faults kill", False), ("--faults kill -v", True)])
+def test_narrowed_faults_list_handlers_only_if_verbose(cli, options: str, is_listed: bool) -> None:
+    output = cli(f"run raft --until-failure --seed 1 --seeds 1 --operations 20 -j1 {options}").stdout
+    assert ("raft: no message reached" in output) == is_listed

@@ -2,10 +2,12 @@
 
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
 from splitbrain import ClientNode, Deployment, Fault, FaultModel, Message, Node, System, Test, Tolerance, Trigger, run
+from splitbrain.bench.checking.caveats import _no_failover
 from splitbrain.bench.checking.leaders import Leaders
 from splitbrain.bench.checking.writes import acknowledged_writes
 from splitbrain.bench.definition.generators import Repeat, Request
@@ -144,6 +146,14 @@ def test_no_failover_is_expected_of_a_system_that_promises_none() -> None:
     assert not (record.tested + RunCounts()).failover_missed, "a campaign adds up the counts"
     assert (record.grade, record.tested.episodes) == ("valid", {"pause": 1})
     assert "no failover" not in record.sentence
+
+
+@pytest.mark.parametrize("expects_failover", [True, False])
+def test_a_probe_misses_a_failover_only_if_the_system_has_one(expects_failover: bool) -> None:
+    metrics = Mock(tested=RunCounts(failovers=0, expects_failover=expects_failover))
+    metrics.test.probe = "restart-leader"
+    metrics.leaders.at.return_value = ["n1"]
+    assert bool(_no_failover(metrics)) == expects_failover
 
 
 def test_a_store_in_which_no_write_succeeds_is_inconclusive() -> None:

@@ -118,9 +118,11 @@ def test_shared_state_that_only_a_walk_changes_is_reported():
 def test_the_summary_counts_the_same_steps_with_any_number_of_workers(cli):
     command = "run primary_backup --until-failure --seed 1 --seeds 34"
     outputs = [cli(command, "-j", jobs, expect=0).stdout for jobs in (1, 2)]
-    one, two = ([line for line in output.splitlines() if line.startswith("primary_backup")] for output in outputs)
+    one, two = (
+        [line for line in output.splitlines() if line.startswith(("primary_backup", "Tried"))] for output in outputs
+    )
     assert one == two
-    assert "steps of dense walks" in "".join(one)
+    assert "dense walks (" in "".join(one)
 
 
 @pytest.mark.slow

@@ -1,6 +1,5 @@
 """Which kinds of runs a search makes, and what they learn from each other. No server runs here."""
 
-import json
 from collections import Counter
 from random import Random
 
@@ -244,21 +243,6 @@ def test_search_coverage_persists_across_searches(tmp_path):
     assert dict(search(tmp_path, seeds=1)[0].test.plan.aim.tried)["common"] == aimed > 1
 
 
-def test_a_pass_says_what_was_tried(tmp_path):
-    tally = Tally()
-    search(tmp_path, workers := Workers(), 7)
-    for row in workers.rows:
-        tally.add(row)
-    assert [line.text for line in totals(tally)] == [
-        "etcd: 2 crash-point runs stopped servers at 11 of 11 crash points; "
-        "2 runs tested 42 quorum changes; "
-        "1 run suspended threads at 0 locations; "
-        "1 run had a hot key; "
-        "1 run had random faults"
-    ]
-
-
-@pytest.mark.parametrize("text", ["{", json.dumps({"format": 2})])
 def test_a_table_that_cannot_be_read_says_what_to_do(tmp_path, text):
     (tmp_path / "sites.json").write_text(text)
     with pytest.raises(RunDirectoryError, match=r"sites\.json.*delete the file"):

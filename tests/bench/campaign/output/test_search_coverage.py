@@ -1,0 +1,143 @@
+"""A pass lists what its rows record, and its estimates agree with a search that goes on. Most runs are only planned."""
+
+import re
+
+import pytest
+from msgspec.structs import replace
+
+from splitbrain import Fault, Test
+from splitbrain.bench.campaign.execution.job import Job, row_without_result
+from splitbrain.bench.campaign.execution.plan import CampaignPlan
+from splitbrain.bench.campaign.execution.search_jobs import SearchJobs
+from splitbrain.bench.campaign.grouping.tally import Tally
+from splitbrain.bench.campaign.output.search_coverage import coverage_sentences
+from splitbrain.reports.metrics.crash_points import RunCoverage
+from splitbrain.reports.model.run_counts import RunCounts
+
+pytestmark = pytest.mark.slow
+
+WORK = {"aimed": 500, "drawn": 2000, "walk": 1000, "dense": 3000, "stall": 1000, "hot": 500}
+
+
+def etcd(**options):
+    return Test("etcd", world="simulated", **options)
+
+
+def passed(job):
+    """The row of a run in which everything that was planned has an effect."""
+    plan = job.test.plan
+    moves = plan.aim.moves if plan and plan.aim else ()
+    faults = {"kill": 1} | {name: 1 for move, name in (("blackout", "power"), ("idle", "idle")) if move in moves}
+    sites = RunCoverage(seen=("a", "b"), tried=("a",) if moves else (), has_sites=True)
+    effort = job.effort and replace(job.effort, work=WORK[job.effort.kind], scenes=len(plan.walk) if plan else 0)
+    row = row_without_result(job, "valid", "")
+    return replace(row, tested=RunCounts(episodes=faults), sites=sites, effort=effort or row.effort)
+
+
+def search(tests, seeds, row_of=passed):
+    """Return the summary's lines, and the jobs."""
+    plan = CampaignPlan(tests=tuple(Job(test=test) for test in tests), seeds=seeds)
+    searched, tally, jobs = SearchJobs(plan.tests, None), Tally(variants=plan.variants), []
+    for job in plan.remaining_jobs(()):
+        assert searched.is_ready(job)
+        jobs.append(searched.planned(job))
+        searched.on_result(row := row_of(jobs[-1]))
+        tally.add(row)
+    tally.outlook = searched.outlook()
+    return coverage_sentences(tally), jobs
+
+
+def test_a_short_search_of_a_store():
+    assert search([etcd()], 3)[0] == [
+        "Tried: crash-point injection (1 of 2 points), quorum churn (14 steps), thread suspension (0 locations), "
+        "skipped time",
+        "Not reached: random faults, hot-key runs, power failures, large values, 5 servers. "
+        "About 10 more runs would reach them (--seeds 13)",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("test", "seeds"),
+    [
+        (etcd(), 1),
+        (etcd(), 12),
+        (etcd(faults="partition"), 2),
+        (etcd(faults="kill"), 1),
+        (etcd(servers=5), 4),
+        (Test("primary_backup"), 5),
+        (Test("raft", faults="partition"), 21),
+    ],
+)
+def test_the_estimate_is_the_shortest_search_that_reaches_everything(test, seeds):
+    def contents(jobs):
+        found = {job.effort.kind for job in jobs}
+        found |= {"five servers" for job in jobs if job.test.servers == 5}
+        found |= {"large values" for job in jobs if ("values", "large") in job.test.options}
+        aims = [job.test.plan.aim for job in jobs if job.test.plan and job.test.plan.aim]
+        return found | {"idle", "blackout"} & {move for aim in aims for move in aim.moves}
+
+    more, total = map(int, re.search(r"About (\d+) .*--seeds (\d+)", search([test], seeds)[0][1]).groups())
+    lines, jobs = search([test], 40)
+    assert total == seeds + more
+    assert contents(jobs[: total - 1]) < contents(jobs[:total]) == contents(jobs)
+    assert len(lines) == len(search([test], total)[0]) == 1
+
+
+@pytest.mark.parametrize(
+    ("options", "ruled_out"),
+    [
+        ({"servers": 5}, ["5 servers"]),
+        ({"options": {"values": "small"}}, ["large values"]),
+        ({"faults": "kill"}, ["quorum churn", "power failures", "skipped time", "5 servers"]),
+        ({"faults": "partition"}, ["crash-point injection", "large values", "power failures"]),
+    ],
+)
+def test_features_that_an_option_rules_out_are_not_listed(options, ruled_out):
+    lines = search([etcd(**options)], 1)[0]
+    assert lines[1].startswith("Not reached")
+    assert not [name for name in ruled_out if name in "".join(lines)]
+
+
+@pytest.mark.parametrize(("avoided", "name"), [("servers", "5 servers"), ("walk", "5 servers"), ("large values",) * 2])
+def test_features_that_the_system_has_refused_are_not_listed(avoided, name):
+    lines = search([etcd()], 1, lambda job: replace(passed(job), sites=RunCoverage(avoided=(avoided,), has_sites=True)))
+    assert name not in "".join(lines[0])
+
+
+def test_a_server_without_files_is_promised_no_further_crash_point_runs():
+    tried, not_reached = search([etcd()], 2, lambda job: replace(passed(job), sites=RunCoverage()))[0]
+    assert "crash-point injection (saw no file changes)" in tried
+    assert "power failures" not in not_reached
+    assert "large values" not in not_reached
+
+
+def test_a_planned_feature_without_an_effect_is_neither_tried_nor_promised():
+    tried, not_reached = search([etcd()], 1, lambda job: replace(passed(job), tested=RunCounts()))[0]
+    assert tried == "Tried: crash-point injection (1 of 2 points). Planned without effect: skipped time"
+    assert "skipped time" not in not_reached
+
+
+def test_an_inconclusive_run_has_tried_nothing():
+    def row_of(job):
+        return replace(passed(job), grade="vacuous" if job.effort.kind == "walk" else "valid")
+
+    assert search([etcd()], 2, row_of)[0][0].endswith("skipped time. Planned without effect: quorum churn")
+
+
+def test_several_systems_share_the_lines():
+    assert search([Test(system) for system in ("paxos", "primary_backup", "ping_pong")], 10)[0][1] == (
+        "Not reached: in paxos and primary_backup: quorum churn, dense walks; in primary_backup: 5 servers. "
+        "About 15 more runs per configuration would reach them (--seeds 25)"
+    )
+
+
+def test_a_failure_or_a_fault_schedule_gets_no_lines():
+    assert not search([etcd()], 1, lambda job: replace(passed(job), grade="invalid"))[0]
+    assert not search([Test("raft", schedule=[Fault(family="kill", at="1s", lasts="1s")])], 1)[0]
+
+
+@pytest.mark.usefixtures("in_tmp_path")
+def test_seeds_without_a_search_point_to_one(cli):
+    output = cli("run primary_backup --faults kill,partition --seed 1 --seeds 2 -j1", expect=0).stdout
+    assert "Tried: random faults (" in output
+    assert "A search would reach them in about 25 runs (--until-failure --seeds 25)" in " ".join(output.split())
