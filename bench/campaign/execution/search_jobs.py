@@ -17,7 +17,7 @@ from typing import get_args
 
 from msgspec.structs import replace
 
-from splitbrain.errors import ContractError
+from splitbrain.errors import ContractError, SplitbrainError
 from splitbrain.nemesis.selection import allowed, is_swarm
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.search_cost import RunKind
@@ -25,6 +25,7 @@ from splitbrain.reports.metrics.search_cost import RunKind
 from ...definition.choices import with_choices
 from ...definition.test import Test, run_id
 from ...runner.preparation import resolve
+from ...runner.prepared_run import deploy
 from ...search.coverage_table import CoverageTable, key_of, read_table, write_tables
 from ...search.crash_points.planning import is_traced
 from ...search.knob_choice import draw_knobs, open_knobs, with_knobs
@@ -147,7 +148,13 @@ class SearchJobs:
 
 def _has_default_faults(test: Test) -> bool:
     """A system that tolerates no faults needs `--faults none`, which then excludes nothing."""
-    return is_swarm(test.faults) or not allowed(resolve(test)[0].fault_model)
+    if test.faults != "none":
+        return is_swarm(test.faults)
+    try:
+        system, _ = resolve(test)
+        return not allowed(system.fault_model.among(deploy(system, test).groups))
+    except SplitbrainError:  # Its runs have reported this.
+        return False
 
 
 def _with_test(job: Job, test: Test) -> Job:

@@ -50,12 +50,30 @@ class Compared(Replicas):
         return "" if all(backup == primary for backup in backups) else "a backup differs"
 
 
+class LateClient(Client):
+    """Refuses its first requests, like a cluster that has no leader yet."""
+
+    refusals = 3
+
+    def invoke(self, op):
+        if self.refusals:
+            self.refusals -= 1
+            raise Refused("no leader yet")
+        return super().invoke(op)
+
+
+class Late(Replicas):
+    def connect(self, site):
+        return LateClient([site.servers()[0]])
+
+
 def declare(*arguments, kind=Replicas, **attributes):
     adapter = kind(*arguments, **attributes)
     return external("lagging", "a lagging store", adapter, workloads=("read_write",), world="simulated", liveness="3s")
 
 
 correct = declare()
+late = declare(kind=Late)
 drops = declare("drops")
 compared = declare(kind=Compared)
 compared_drops = declare("drops", kind=Compared)
