@@ -1,5 +1,6 @@
 """Which kinds of runs a search makes, and what they learn from each other. No server runs here."""
 
+import json
 from collections import Counter
 from random import Random
 
@@ -243,6 +244,7 @@ def test_search_coverage_persists_across_searches(tmp_path):
     assert dict(search(tmp_path, seeds=1)[0].test.plan.aim.tried)["common"] == aimed > 1
 
 
+@pytest.mark.parametrize("text", ["{", json.dumps({"format": 2})])
 def test_a_table_that_cannot_be_read_says_what_to_do(tmp_path, text):
     (tmp_path / "sites.json").write_text(text)
     with pytest.raises(RunDirectoryError, match=r"sites\.json.*delete the file"):
