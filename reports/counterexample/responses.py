@@ -22,11 +22,10 @@ def response_lines(exchanges: Sequence[Exchange]) -> Iterator[str]:
 
 
 def without_routine_rejections(exchanges: Sequence[Exchange]) -> list[Exchange]:
-    """Omit each `not_leader` response after which the operation went on. Its row in the key events names the server."""
+    """Omit the `not_leader` responses of operations that found the leader. The key events name their servers."""
     last = {exchange.operation: exchange for exchange in exchanges}
-    return [
-        exchange for exchange in exchanges if exchange.meaning != "not_leader" or exchange is last[exchange.operation]
-    ]
+    rejected_by_all = {operation for operation, exchange in last.items() if exchange.meaning == "not_leader"}
+    return [each for each in exchanges if each.meaning != "not_leader" or each.operation in rejected_by_all]
 
 
 def response_text(exchange: Exchange) -> str:

@@ -23,6 +23,8 @@ MAX_RESPONSE_NS: Final = 50 * MILLISECOND
 
 _VOTE: Final = re.compile(r'vote(?!r)\w*+(?!"?\s*[:=])', re.IGNORECASE)
 """Matches `RequestVote` and `{"type": "vote"}`, but not a field that every message has, as in `{"voted": 0}`."""
+_ELECTION_TYPE: Final = re.compile(r"\W*(ballot|promise|do_?view_?change)", re.IGNORECASE)
+"""Other protocols' votes. These words also occur in their ordinary handlers, so only a message's start counts."""
 
 
 def last_election(observed: ExternalTimeline, reader: str, written: int, read: int) -> Selected:
@@ -73,7 +75,8 @@ def _is_vote(observed: ExternalTimeline, functions: FunctionIndex, transfer: Tra
         first = messages.decoded[transfer][0]
         texts = [first.name, *(value for value in first.fields.values() if isinstance(value, str))]
         return any(map(_VOTE.search, texts))
-    if _VOTE.search(messages.payload(transfer)[:SEARCHED_BYTES].decode(errors="replace")):
+    text = messages.payload(transfer)[:SEARCHED_BYTES].decode(errors="replace")
+    if _VOTE.search(text) or _ELECTION_TYPE.match(text):
         return True
     executed = observed.attribution and observed.attribution.executed(refs.delivery(transfer))
     if not executed or executed.burst > 1:  # The lines of a burst may belong to any of its messages.

@@ -21,6 +21,7 @@ from splitbrain.checkers.verdict import Evidence
 from splitbrain.histories.operation import Operation
 from splitbrain.histories.selection import on_key, with_indexes
 from splitbrain.nemesis.family import BLOCKING, KILLS, OPERATIONS
+from splitbrain.nemesis.injection.file_points import DESTRUCTIVE_CALLS, OPERATION_WINDOW_NS
 
 from ...events.schema import CONTEXT, ESSENTIAL, IMPORTANT, RELEVANT, KeyEventReason
 from ...formatting.fault_spans import active
@@ -284,6 +285,9 @@ def _calls_around(observed: ExternalTimeline, kill: InjectedFault, server: str) 
     before = [call for call in calls if call.time <= kill.start]
     for call, rank in zip(reversed(before), (IMPORTANT, IMPORTANT, RELEVANT, CONTEXT), strict=False):
         yield refs.file_call(call), KeyEventReason("last calls before the kill", rank)
+    recent = (call for call in before if call.time >= kill.start - OPERATION_WINDOW_NS and not call.is_stopped)
+    for call in [call for call in recent if call.call in DESTRUCTIVE_CALLS][-1:]:
+        yield refs.file_call(call), KeyEventReason("last rename, removal or truncation before the kill", IMPORTANT)
     for call in calls[len(before) :][:3]:
         yield refs.file_call(call), KeyEventReason("first calls after the restart", CONTEXT)
 
@@ -292,9 +296,12 @@ def _recoveries(observed: ExternalTimeline, faults: dict[InjectedFault, KeyEvent
     """Select the ends of blocking faults, and errors logged after restarts.
 
     An end gets the rank of its fault, so that no output shows activity on a server that still appears to be stopped.
+    In quorum churn, a partition that the next one replaces needs no end.
     """
+    partition_starts = {fault.start for fault in faults if fault.family == "partition"}
     for fault, reason in faults.items():
-        if fault.family in BLOCKING:
+        is_replaced = observed.is_scripted and fault.family == "partition" and fault.stop in partition_starts
+        if fault.family in BLOCKING and not is_replaced:
             yield from ((end, KeyEventReason("end of a fault", reason.rank)) for end in observed.fault_ends[fault])
     errors = (recovery_error(fault, observed.servers.logs, until) for fault in faults if fault.family in KILLS)
     for line in [*filter(None, errors)][:2]:

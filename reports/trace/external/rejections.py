@@ -16,6 +16,6 @@ def rejecting_servers(exchanges: Sequence[Exchange]) -> list[str]:
 
 
 def rejection_note(exchanges: Sequence[Exchange]) -> str:
-    """Return the remark for the completion of the operation that made these requests, or ""."""
-    servers = dict.fromkeys(exchange.server for exchange in exchanges[:-1] if exchange.meaning == "not_leader")
-    return f"(after {listed(servers)} rejected it)" if servers else ""
+    """Return the remark for the operation that made these requests, or "". If all rejected it, its error says so."""
+    servers = dict.fromkeys(exchange.server for exchange in exchanges if exchange.meaning == "not_leader")
+    return f"(after {listed(servers)} rejected it)" if servers and exchanges[-1].meaning != "not_leader" else ""

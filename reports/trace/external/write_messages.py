@@ -11,6 +11,7 @@ from ...events.schema import ESSENTIAL, IMPORTANT, RELEVANT, KeyEventReason
 from ...formatting.implied_values import observed_value
 from ...formatting.operation_values import denied, mentions, written
 from ...formatting.text import format_value
+from ...traffic.payloads import shape
 from ...traffic.transfer import Transfer
 from ...traffic.value_flow import ValueTracker
 from . import refs
@@ -148,7 +149,10 @@ class WriteMessages:
         self.selected += ((refs.delivery(message), reason) for message in last_of_kind.values())
 
     def _add_repeated_copies(self, write: Operation, carriers: set[Transfer]) -> None:
-        """Select the first two deliveries on a link between servers, because a server may retry too."""
+        """Select the first two deliveries on a link between servers, because a server may retry too.
+
+        Also select the first one of another type, such as a snapshot.
+        """
         has_client_retried = sum(message.src == write.node for message in carriers) > 1
         rank = RELEVANT if has_client_retried else IMPORTANT
         reason = KeyEventReason(f"contains the bytes of {_value_text(write)}", rank)
@@ -157,7 +161,9 @@ class WriteMessages:
             if self._network.has_arrived(copy, self._observed.failed_at):
                 by_link[copy.src, copy.dst].append(copy)
         for copies in islice(by_link.values(), MAX_LINKS):
-            self.selected += ((refs.delivery(copy), reason) for copy in copies[:2])
+            types = [shape(self._network.content(copy).encode(errors="replace")) for copy in copies]
+            other_type = [copy for copy, type_ in zip(copies, types, strict=True) if type_ != types[0]]
+            self.selected += ((refs.delivery(copy), reason) for copy in (*copies[:2], *other_type[:1]))
             ends = (end for end in self._observed.disconnects if end.connection == copies[0].connection)
             self.selected += ((refs.disconnect(end), reason) for end in ends)
 

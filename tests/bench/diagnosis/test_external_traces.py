@@ -381,3 +381,11 @@ def test_conflicting_reads_show_peer_messages_and_unreached_servers(data: bytes,
     run.send("n3", "n1", 1005, b"no value")
     assert run.rows("deliver") == ["no value"]
     assert run.fields.get("Value 246 at the earlier read") == claim
+
+
+def test_a_crash_shows_the_last_destructive_call_before_the_kill() -> None:
+    run = RunBuilder("n1")
+    run.calls.append(FileCall("n1", 990 * MS, "rename", "log.new", "log"))
+    run.calls += (FileCall("n1", time * MS, "sync", "snapshot.new") for time in range(991, 999))
+    run.fault("kill", "n1", 1000, 2000)
+    assert "rename log.new → log" in run.rows("file", crashes=(Crash(sentence="gap", node="n1", time=2001 * MS),))

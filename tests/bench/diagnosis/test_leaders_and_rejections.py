@@ -9,6 +9,7 @@ from splitbrain.reports.counterexample.responses import without_routine_rejectio
 from splitbrain.reports.html.viewer.intervals import server_statuses
 from splitbrain.reports.metrics.churn import QuorumChange
 from splitbrain.reports.model.server_record import RoleSpan
+from splitbrain.reports.trace.external.rejections import rejection_note
 
 
 def failover():
@@ -37,19 +38,22 @@ def test_a_deposed_leader_that_responds_has_its_election_shown():
     assert [event.node for event in made.trace.key_events if event.kind == "role"] == ["n3", "n1"]
 
 
-def test_a_known_leader_needs_only_one_vote_and_the_request_that_it_responds_to():
+@pytest.mark.parametrize("vote", ["vote 2", "Promise 2"])
+def test_a_known_leader_needs_only_one_vote_and_the_request_that_it_responds_to(vote):
     made = failover()
     made.send("n3", "n2", 300, b"vote for an earlier term", connection=2)
     for peer, time in ("n1", 4000), ("n2", 4001):
         made.send("n3", peer, time, b"elect 2", connection=int(peer[1]))
         made.send("n3", peer, time + 1, b"ping", connection=int(peer[1]))
-        made.send(peer, "n3", time + 2, b"vote 2", connection=int(peer[1]))
-    assert made.rows("deliver") == ["elect 2", "vote 2"]
+        made.send(peer, "n3", time + 2, vote.encode(), connection=int(peer[1]))
+    assert made.rows("deliver") == ["elect 2", vote]
 
 
-def test_raw_responses_keep_a_rejection_that_ended_its_operation():
-    exchanges = [exchange(0, "n1", "not_leader"), exchange(1, "n1", "not_leader"), exchange(0, "n2", "ok")]
-    assert without_routine_rejections(exchanges) == exchanges[1:]
+def test_rejections_are_not_routine_if_no_server_accepted_the_operation():
+    rejected = [exchange(1, "n1", "not_leader"), exchange(1, "n2", "not_leader")]
+    accepted = [exchange(0, "n1", "not_leader"), exchange(0, "n2", "ok")]
+    assert without_routine_rejections([*rejected, *accepted]) == [*rejected, accepted[1]]
+    assert not rejection_note(rejected)
 
 
 @pytest.mark.parametrize("count", [1, 7, 20])
@@ -63,8 +67,9 @@ def test_every_required_fault_has_a_row(count):
 
 def test_the_faults_of_a_fault_sequence_have_rows():
     made = failover()
-    made.fault("partition", "{n1} / {n2, n3}", 10, 20)
+    made.fault("partition", "{n1, n2} / {n3}", 10, 300)
     made.fault("power", "n2", 30, 40, stall=1)
     made.fault("partition", "{n1} / {n2, n3}", 300, 4000)
     made.rows(changes=(QuorumChange(1, True, "n1", "partition", ""),), place="n1 was isolated")
     assert sum(row.kind == "fault" for row in made.story.main_rows) == 3
+    assert [row.time // MS for row in made.story.main_rows if row.kind == "heal"] == [40, 4000]
