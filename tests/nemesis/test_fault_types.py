@@ -1,5 +1,8 @@
 """A new fault type changes no released seed, and never acts as another type."""
 
+import re
+from pathlib import Path
+
 import pytest
 
 from splitbrain import Fault, Test, UsageError, run
@@ -31,6 +34,11 @@ def test_a_new_type_joins_its_groups_only_in_the_new_planner(group, request):
     request.getfixturevalue("new_type")
     assert faults(PLANNER - 1) == released
     assert Garbling.name in {fault.family for fault in faults(PLANNER)}
+
+
+def test_each_planner_version_is_documented():
+    table = (Path(__file__).parents[2] / "nemesis/README.md").read_text("utf-8").partition("## Planner versions")[2]
+    assert [int(version) for version in re.findall(r"^\| (\d+) \|", table, re.MULTILINE)] == [*range(2, PLANNER + 1)]
 
 
 def test_a_mode_without_the_primitive_refuses_the_type(new_type):

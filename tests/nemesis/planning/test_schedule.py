@@ -16,7 +16,7 @@ from splitbrain.nemesis.injection.targets import resolve
 from splitbrain.nemesis.partitions import SHAPES
 from splitbrain.nemesis.planning.schedule import BASIC_FAULTS, LONGER, OVERTIME, SCHEDULE_LENGTH_NS, plan
 from splitbrain.nemesis.sampling import log_uniform
-from splitbrain.nemesis.selection import allowed, limit, parse
+from splitbrain.nemesis.selection import DEMANDS, allowed, limit, parse
 from splitbrain.systems.system import FaultModel, Tolerance, everyone, minority, one_or_minority
 
 MILLISECOND, SECOND = 1_000_000, 1_000_000_000
@@ -351,3 +351,16 @@ def test_fault_ids_are_unique_if_a_single_server_cannot_be_partitioned(faults: s
             faults, model=model, groups={"n1": "db"}, messages=(), duration=30 * SECOND, random=random.Random(seed)
         )
         assert len({fault.unit for fault in schedule}) == len(schedule) > 0
+
+
+@pytest.mark.parametrize("family", [name for name in FAMILIES if type_of(name).required_fields and name not in DEMANDS])
+def test_the_planner_sets_the_required_fields(family: str) -> None:
+    """A fault with a delay or a rate of 0 would be counted, but do nothing."""
+    models = (EVERYTHING, replace(EVERYTHING, foreign=True, traced=True, holds=True))
+    for model in (model for model in models if not type_of(family).refusal(model)):
+        options = {"groups": GROUPS, "messages": ("Ping",), "duration": 2 * SECOND, "beyond_tolerance": True}
+        faults = [
+            each for each in plan(family, model=model, random=random.Random(0), **options) if each.family == family
+        ]
+        assert faults
+        assert all(getattr(fault, field) for fault in faults for field in type_of(family).required_fields)

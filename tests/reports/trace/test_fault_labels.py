@@ -41,7 +41,7 @@ def test_trace_rows(family, rows):
 @pytest.mark.parametrize("family", sorted(FAMILIES.keys() - NAMED_BY_LOCATION))
 def test_each_type_is_named_and_claims_only_what_it_does(family):
     start, end = trace_rows(family)
-    assert start.startswith(family)
+    assert start == f"{FAMILIES[family].start_label or family} n1"
     assert end.startswith("end of") or family in STOPS
     assert end != "restart n1" or family in KILLS
     assert end != "resume n1" or family not in KILLS
