@@ -6,6 +6,7 @@ import lzma
 import os
 import signal
 import sys
+import zlib
 from collections.abc import Callable, Generator, Iterator
 from contextlib import suppress
 from pathlib import Path
@@ -61,7 +62,15 @@ def pytest_xdist_auto_num_workers(config: pytest.Config) -> int | None:
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--no-skips", action="store_true", help="Count a test that is skipped as a failure.")
+    parser.addoption("--part", type=_part, metavar="K/N", help="Split the tests into N parts, and run part K.")
     parser.addoption("--tier-report", action="store_true", help="List the tests that cost more than their tier allows.")
+
+
+def _part(text: str) -> tuple[int, int]:
+    number, count = map(int, text.split("/"))
+    if not 1 <= number <= count:
+        raise ValueError(text)
+    return number, count
 
 
 @pytest.hookimpl(wrapper=True)
@@ -95,10 +104,15 @@ def _mark_other_cases(cases: list[pytest.Function], tier: str) -> None:
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Deselect the tests marked `servers`, unless `-m` names that marker."""
-    if "servers" not in config.option.markexpr:
-        config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker("servers")])
-        items[:] = [item for item in items if not item.get_closest_marker("servers")]
+    """Deselect the tests marked `servers`, unless `-m` names that marker, and the tests outside `--part`."""
+    number, count = config.getoption("part", None) or (1, 1)
+
+    def is_selected(item: pytest.Item) -> bool:
+        is_in_part = zlib.crc32(item.nodeid.encode()) % count == number - 1
+        return is_in_part and ("servers" in config.option.markexpr or not item.get_closest_marker("servers"))
+
+    config.hook.pytest_deselected(items=[item for item in items if not is_selected(item)])
+    items[:] = filter(is_selected, items)
 
 
 @pytest.hookimpl(wrapper=True)

@@ -9,7 +9,7 @@ permissions:
 jobs:
   check:
     runs-on: ubuntu-24.04
-    timeout-minutes: 30
+    timeout-minutes: ${{ matrix.step == 'slow' && 60 || 30 }}
     strategy:
       fail-fast: false
       matrix:
@@ -18,6 +18,7 @@ jobs:
         include:
           - {python: "3.11", step: lint}
           - {python: "3.11", step: front_end}
+          - {python: "3.11", step: workflows}
           - {python: "3.11", step: docs}
           - {python: "3.11", step: servers}
           - {python: "3.11", step: containers}
@@ -31,7 +32,7 @@ jobs:
         with:
           python-version: ${{ matrix.python }}
       - uses: mamba-org/setup-micromamba@v3
-        if: contains(fromJSON('["servers", "containers", "glibc"]'), matrix.step)
+        if: contains(fromJSON('["servers", "containers", "glibc", "workflows"]'), matrix.step)
       - name: Let ordinary users make namespaces, as Debian does
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: bash .ci/run ${{ matrix.step }}

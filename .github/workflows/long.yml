@@ -10,12 +10,12 @@ permissions:
 jobs:
   long:
     runs-on: ubuntu-24.04
-    timeout-minutes: ${{ matrix.step == 'sweeps' && 120 || 60 }}
+    timeout-minutes: 90
     strategy:
       fail-fast: false
       matrix:
         python: ["3.11"]
-        step: [sweeps, real_time, servers, containers, file_systems, conda, pythons, url, lowest, confined, wine]
+        step: [power_failures, real_time, servers, containers, file_systems, conda, pythons, url, lowest, confined, wine]
         include:
           - {python: "3.14", step: url}
     steps:
@@ -28,3 +28,39 @@ jobs:
       - name: Let ordinary users make namespaces, as Debian does
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: bash .ci/long ${{ matrix.step }}
+  sweeps:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [1, 2, 3, 4]
+    steps:
+      - uses: actions/checkout@v6
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.11"
+      - name: Let ordinary users make namespaces, as Debian does
+        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+      - run: bash .ci/long sweeps
+        env:
+          SPLITBRAIN_TEST_PART: ${{ matrix.part }}/${{ strategy.job-total }}
+  sanitize:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        step: [threads, modules, tracer]
+    steps:
+      - uses: actions/checkout@v6
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.11"
+      - name: Let ordinary users make namespaces, as Debian does
+        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+      - name: Keep random addresses out of the sanitizers' shadow memory
+        run: sudo sysctl vm.mmap_rnd_bits=28
+      - run: bash .ci/install tshark
+      - run: pip install -e '.[test,databases]'
+      - run: bash .ci/sanitize ${{ matrix.step }}
