@@ -28,6 +28,7 @@ nav:
       - tutorial/server.md
   - Run a campaign:
       - Campaigns: how-to/campaigns.md
+      - CI: how-to/ci.md
       - Multiple machines: how-to/bundles.md
       - Model checking: how-to/explore.md
   - Inspect a violation:
