@@ -20,7 +20,7 @@ del module_path
 from importlib import import_module
 from typing import TYPE_CHECKING
 
-__version__ = "0.11.0"
+__version__ = "0.12.0"
 
 if TYPE_CHECKING:
     from .bench.campaign.grouping.dataframe import campaign_results as campaign_results
