@@ -65,7 +65,7 @@ def forecast(
         turns[variant] += 1
         # Servers are assumed to write files, until a crash-point run has shown whether they do.
         work, coverage = outcomes.get(number, (0, RunCoverage(has_sites=not has_tried_crash_points)))
-        is_finished = work > 0
+        is_finished = number in outcomes
         more += not is_finished
         if turns[variant] <= PLANS_PER_VARIANT:
             for feature in _features(plan, number):
@@ -73,7 +73,7 @@ def forecast(
                     attempted.add(feature)
                 elif feature not in attempted:
                     upcoming.setdefault(feature, Estimate(number + 1, more))
-        has_tried_crash_points |= is_finished and variant.kind == "aimed"
+        has_tried_crash_points |= work > 0 and variant.kind == "aimed"
         scheduler.learn(number, work, coverage)
 
     avoided = {name for _, coverage in outcomes.values() for name in coverage.avoided}

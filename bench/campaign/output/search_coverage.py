@@ -58,7 +58,7 @@ def _not_reached(tally: Tally, tried: Mapping[str, set[str]]) -> str:
     if not needed:
         return ""
     seeds, more = max(needed)
-    them = "it" if len({name for by_feature in estimates.values() for name in by_feature}) == 1 else "them"
+    them = "this" if len({name for by_feature in estimates.values() for name in by_feature}) == 1 else "them"
     if tally.outlook.is_search:
         each = " per configuration" if len(tally.runs) > 1 else ""
         advice = f"About {pluralize(more, 'more run')}{each} would reach {them} (--seeds {seeds})"

@@ -19,12 +19,15 @@ class InferredRoles:
         """The servers that have rejected a read, and served no operation since."""
         self._serving_reads = ""
         """The last server that a read showed to lead."""
+        self._leader_seen_at = 0
+        """When an operation last showed a leader. A read that began earlier may have outdated responses."""
 
     def update(self, op: Invocation, exchanges: Sequence[Exchange], now: int) -> list[Server]:
         """Apply the responses of a completed operation, and return the servers whose role has changed."""
         writes = [exchange for exchange in exchanges if exchange.kind != "read"]
         if not writes:
-            self._record_read(op, exchanges)
+            if op.time >= self._leader_seen_at:
+                self._record_read(exchanges, now)
             return []
         rejected_by = [exchange.server for exchange in writes if exchange.meaning == "not_leader"]
         acknowledged_by = writes[-1].server if writes[-1].meaning == "ok" else ""
@@ -34,6 +37,8 @@ class InferredRoles:
         if self._inference.has_several_writers and not had_several_writers:
             return self._withdraw()
 
+        if "leader" in roles.values():
+            self._leader_seen_at = now
         changed = []
         for name, role in roles.items():
             server = self._servers[name]
@@ -48,8 +53,8 @@ class InferredRoles:
                 changed.append(server)
         return changed
 
-    def _record_read(self, op: Invocation, exchanges: Sequence[Exchange]) -> None:
-        """Record the roles that a read shows, for reports. A shrunk run rarely has a write after its failover.
+    def _record_read(self, exchanges: Sequence[Exchange], now: int) -> None:
+        """Record the roles that a read shows. A shrunk run rarely has a write after its failover.
 
         A server leads if it serves a read while all other running servers reject reads. Faults do not use these roles,
         because a read is weaker evidence than a write.
@@ -64,11 +69,10 @@ class InferredRoles:
         shows_leader = served_by in running and bool(others) and others <= self._rejecting_reads
         for name in rejected_by:
             was_leader = running[name].role == "leader" or name == self._serving_reads
-            is_outdated = op.time < (running[name].role_inferred_at or 0)
-            if (shows_leader or was_leader) and not is_outdated:
+            if shows_leader or was_leader:
                 self._recorder.role(name, "follower", is_inferred=True)
         if shows_leader:
-            self._serving_reads = served_by
+            self._serving_reads, self._leader_seen_at = served_by, now
             self._recorder.role(served_by, "leader", is_inferred=True)
 
     def _withdraw(self) -> list[Server]:

@@ -28,8 +28,10 @@ def losses(server: str, visible: Tree, changes: Sequence[Change], survivors: Sur
     """Yield a `Loss` for each path that lost a write or a directory change. `visible` is the tree before the fault."""
     ages = {change.number: max(0, now - change.time) for change in changes if isinstance(change, Overwrite | Relink)}
     relinks: defaultdict[int, list[Relink]] = defaultdict(list)  # by inode
+    entries: defaultdict[int, list[Relink]] = defaultdict(list)  # by the number of their change
     for change in changes:
         if isinstance(change, Relink):
+            entries[change.number].append(change)
             relinks[change.before].append(change)
             relinks[change.after].append(change)
 
@@ -50,7 +52,7 @@ def losses(server: str, visible: Tree, changes: Sequence[Change], survivors: Sur
                 lost_changes.append(relink.number)
                 # Otherwise the entry is intact, and moved or vanished with its directory.
                 if survivors.tree.find(relink.directory, name) != visible.find(relink.directory, name):
-                    undone = _directory_change(relink.number, changes, paths)
+                    undone = _directory_change(entries[relink.number], paths)
             descriptions.append(str(undone or "its name"))
             # ext4 commits directory changes in order. If the file's last one is old enough, it has them all.
             newest = relinks[old_inodes.get(path) or new_inodes[path]][-1:]
@@ -82,10 +84,9 @@ def losses(server: str, visible: Tree, changes: Sequence[Change], survivors: Sur
             )
 
 
-def _directory_change(number: int, changes: Sequence[Change], paths: Mapping[int, str]) -> DirectoryChange:
-    """Name the call that made a change. `paths` has the path of each directory, by inode."""
-    entries = [change for change in changes if isinstance(change, Relink) and change.number == number]
-    entries.sort(key=lambda entry: entry.after != GONE)  # A rename has two, and empties its old name.
+def _directory_change(entries: Sequence[Relink], paths: Mapping[int, str]) -> DirectoryChange:
+    """Name the call that changed these entries. `paths` has the path of each directory, by inode."""
+    entries = sorted(entries, key=lambda entry: entry.after != GONE)  # A rename has two, and empties its old name.
     names = [posixpath.join(paths.get(entry.directory, ""), entry.name) for entry in entries]
     if len(entries) > 1:
         return DirectoryChange("rename", names[0], names[-1])

@@ -27,7 +27,8 @@ S = TypeVar("S", bound=Struct)
 
 REDACTED: Final = "(redacted)"
 SHARED_FIELDS: Final[dict[type, str]] = {
-    RunRecord: "grade again started_at healed_at ended_at event_log clients server_count cut_short doubts reason_code",
+    RunRecord: "grade again started_at warmed_at healed_at ended_at event_log clients server_count cut_short doubts "
+    "reason_code",
     Crash: "node time excuse server",
     Origin: "finder error function line",
     Finding: "monitor node time is_assertion is_check is_ignored",

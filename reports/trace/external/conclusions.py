@@ -38,7 +38,7 @@ def conclusions_of(
         fields.append(faults_field(retimed, record.started_at))
         if len(required) > 1:  # Removing a fault also changes the timing of all later events.
             fields.append(Field("Timing", "some of these faults may matter only because they shift later events"))
-    undone_id = ids.get(refs.file_call(undone.call)) if undone and undone.call else None
+    undone_id = ids.get(refs.file_call(undone.call)) if undone else None
     if undone:
         fields.append(Field("Directory not synced", undone.description, undone_id))
     return Conclusions(

@@ -62,11 +62,13 @@ def _with_request(observed: ExternalTimeline, reader: str, votes: list[Transfer]
         return votes
     voter, messages = vote.src, list(filter(observed.network.is_message, observed.traffic.transfers))
     from_voter = (message.sent for message in messages if (message.src, message.dst) == (voter, reader))
-    silent_since = max((vote.sent - MAX_RESPONSE_NS, *(time for time in from_voter if time < vote.sent)))
+    silent_since = max((time for time in from_voter if time < vote.sent), default=0)
     to_voter = (message for message in messages if (message.src, message.dst) == (reader, voter))
-    unanswered = [message for message in to_voter if silent_since < message.arrived <= vote.sent]
-    is_paired = len(votes) == 2 and 0 <= vote.sent - votes[1].arrived <= MAX_RESPONSE_NS
-    return [vote, unanswered[0]] if unanswered and not is_paired else votes
+    received = [message for message in to_voter if 0 <= vote.sent - message.arrived <= MAX_RESPONSE_NS]
+    # Requests that a partition held back arrive together, and get several responses.
+    requests = [message for message in received if message.arrived > silent_since] or received[-1:]
+    is_paired = len(votes) == 2 and votes[1] in received
+    return [vote, requests[0]] if requests and not is_paired else votes
 
 
 def _is_vote(observed: ExternalTimeline, functions: FunctionIndex, transfer: Transfer) -> bool:

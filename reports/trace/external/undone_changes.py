@@ -6,14 +6,21 @@
     Directory not synced: the power failure undid `rename wal.tmp → wal` on n1, n2, n3
 
 A correct server loses such changes too, for example just before its sync of the directory. So a change is named only
-if the failure is tied to it: by the missed value, or by a power failure that is required or that preceded a crash.
+if the server relied on it, and the failure is tied to it: by the missed value, or by a power failure that is required
+or that preceded a crash.
 """
 
 import posixpath
+from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass
+from functools import cached_property
+from typing import Final
+
+from msgspec.structs import astuple
 
 from splitbrain.nemesis.loss import DirectoryChange, Loss
+from splitbrain.support.units import MILLISECOND
 
 from ...events.schema import ESSENTIAL, KeyEventReason
 from ...formatting.text import sanitize_text
@@ -24,14 +31,20 @@ from .faults import InjectedFault
 from .observed import ExternalTimeline
 from .refs import Selected
 
+AGE_PRECISION_NS: Final = MILLISECOND
+
 
 @dataclass(frozen=True)
 class UndoneChange:
-    """A `change` that the power failure `fault` undid. `call` made it, and is None if it was not recorded."""
+    """A `change` that the power failure `fault` undid, and the `call` that made it.
+
+    It `was_relied_on` if it is a rename or removal after which the server went on without a directory sync.
+    """
 
     fault: InjectedFault
     change: DirectoryChange
-    call: FileCall | None
+    call: FileCall
+    was_relied_on: bool
 
     @property
     def description(self) -> str:
@@ -41,22 +54,52 @@ class UndoneChange:
 
     def selected(self) -> Selected:
         yield self.fault.ref, KeyEventReason("undid a directory change", ESSENTIAL)
-        if self.call is not None:
-            yield refs.file_call(self.call), KeyEventReason("undone by the power failure", ESSENTIAL)
+        yield refs.file_call(self.call), KeyEventReason("undone by the power failure", ESSENTIAL)
 
 
-def undone_change(observed: ExternalTimeline, fault: InjectedFault, loss: Loss, since: int = 0) -> UndoneChange | None:
-    """Find the call behind a loss. If the server repeated it, take the first one from `since` on, or else the last."""
-    change = loss.undone
-    if change is None:
+class UndoneChanges:
+    """Finds the calls behind the losses of one fault."""
+
+    def __init__(self, observed: ExternalTimeline, fault: InjectedFault) -> None:
+        self._traffic = observed.traffic
+        self._fault = fault
+
+    def of(self, loss: Loss, since: int | None = None) -> UndoneChange | None:
+        """If the server repeated the call, take the first lost one from `since` on, or else the last one."""
+        if loss.undone is None:
+            return None
+        oldest = 0 if loss.age is None else self._fault.start - loss.age - AGE_PRECISION_NS
+        unsynced = self._unsynced.get((loss.server, *astuple(loss.undone)), [])
+        later = (each for each in reversed(unsynced) if since is not None and each[0].time >= max(since, oldest))
+        if found := next(later, None) or next(iter(unsynced), None):
+            return UndoneChange(self._fault, loss.undone, *found)
         return None
-    calls = [
-        call
-        for call in _calls(observed, loss.server, fault)
-        if (call.call, call.path, call.new_path) == (change.call, change.path, change.new_path) and not call.is_stopped
-    ]
-    later = [call for call in calls if since and call.time >= since]
-    return UndoneChange(fault, change, next(iter(later or calls[-1:]), None))
+
+    @cached_property
+    def _unsynced(self) -> dict[tuple[str, ...], list[tuple[FileCall, bool]]]:
+        """The calls that no completed sync covered, by server and change, the latest first.
+
+        Each comes with whether its server relied on it.
+        """
+        start = self._fault.start
+        last_sends = {transfer.src: transfer.sent for transfer in self._traffic.transfers if transfer.sent < start}
+        has_later_calls = set[str]()
+        # The servers and paths of the later syncs. The path "" stands for all files.
+        begun, completed = set[tuple[str, str]](), set[tuple[str, str]]()
+        unsynced: defaultdict[tuple[str, ...], list[tuple[FileCall, bool]]] = defaultdict(list)
+        for call in reversed([call for call in self._traffic.file_calls if call.time <= start]):
+            if call.call == "sync":
+                begun.add((call.server, call.path))
+                if not (call.is_stopped or call.is_cut_short):
+                    completed.add((call.server, call.path))
+            elif call.call in ("create", "rename", "remove") and not call.is_stopped:
+                covering = {(call.server, posixpath.dirname(call.new_path or call.path) or "."), (call.server, "")}
+                has_continued = call.server in has_later_calls or call.time <= last_sends.get(call.server, -1)
+                was_relied_on = call.call != "create" and has_continued and covering.isdisjoint(begun)
+                if covering.isdisjoint(completed):
+                    unsynced[call.server, call.call, call.path, call.new_path].append((call, was_relied_on))
+            has_later_calls.add(call.server)
+        return unsynced
 
 
 def suspect_change(observed: ExternalTimeline) -> UndoneChange | None:
@@ -65,33 +108,18 @@ def suspect_change(observed: ExternalTimeline) -> UndoneChange | None:
     A file whose creation was undone is usually temporary, so only its content can make it a suspect.
     """
     for fault in reversed(observed.effective_faults(observed.failed_at)):
-        changes = (undone_change(observed, fault, loss) for loss in _suspect_losses(observed, fault))
-        unsynced = [undone for undone in changes if undone and has_continued_without_sync(observed, undone)]
-        if unsynced:
-            return min(unsynced, key=lambda undone: undone.change.call != "rename")
+        changes = map(UndoneChanges(observed, fault).of, _suspect_losses(observed, fault))
+        if relied_on := [undone for undone in changes if undone and undone.was_relied_on]:
+            return min(relied_on, key=lambda undone: undone.change.call != "rename")
     return None
 
 
-def has_continued_without_sync(observed: ExternalTimeline, undone: UndoneChange) -> bool:
-    """Return whether the server did something else after a rename or removal, instead of syncing the directory."""
-    call, fault = undone.call, undone.fault
-    if call is None or call.call == "create":
-        return False
-    following = next((later for later in _calls(observed, call.server, fault) if later.number > call.number), None)
-    if following is None:
-        return any(
-            sent.src == call.server and call.time <= sent.sent < fault.start for sent in observed.traffic.transfers
-        )
-    directory = posixpath.dirname(call.new_path or call.path) or "."
-    return following.call != "sync" or following.path not in (directory, "")  # The path "" stands for all files.
-
-
 def _suspect_losses(observed: ExternalTimeline, fault: InjectedFault) -> Iterator[Loss]:
+    """Omit the servers that also lost data, which explains a failure at least as well."""
     source = observed.failure and observed.failure.source
-    crashed = (source.node or source.server) if isinstance(source, Crash) else ""
-    is_required = observed.is_minimal or fault.is_localized
-    return (loss for loss in fault.losses if loss.server == crashed or (is_required and not crashed))
-
-
-def _calls(observed: ExternalTimeline, server: str, fault: InjectedFault) -> Iterator[FileCall]:
-    return (call for call in observed.traffic.file_calls if call.server == server and call.time <= fault.start)
+    if isinstance(source, Crash):
+        suspects = {source.node or source.server}
+    else:
+        suspects = set(fault.targets) if observed.is_minimal or fault.is_localized else set()
+    suspects -= {loss.server for loss in fault.losses if loss.undone is None}
+    return (loss for loss in fault.losses if loss.server in suspects)

@@ -160,12 +160,19 @@ class WriteMessages:
         for copy in self._between_servers(carriers):
             if self._network.has_arrived(copy, self._observed.failed_at):
                 by_link[copy.src, copy.dst].append(copy)
-        for copies in islice(by_link.values(), MAX_LINKS):
-            types = [shape(self._network.content(copy).encode(errors="replace")) for copy in copies]
-            other_type = [copy for copy, type_ in zip(copies, types, strict=True) if type_ != types[0]]
-            self.selected += ((refs.delivery(copy), reason) for copy in (*copies[:2], *other_type[:1]))
+        # A snapshot has the value in another form than the log, so it may not be among the carriers.
+        pieces = self._tracker.transfers_with(write, write.node or "") if isinstance(written(write), str) else carriers
+        in_any_form = self._between_servers({*map(self._network.messages.last_piece, pieces)})
+        for link, copies in islice(by_link.items(), MAX_LINKS):
+            later = (copy for copy in in_any_form if (copy.src, copy.dst) == link and copy.sent >= copies[0].sent)
+            arrived = (copy for copy in later if self._network.has_arrived(copy, self._observed.failed_at))
+            other_type = islice((copy for copy in arrived if self._type(copy) != self._type(copies[0])), 1)
+            self.selected += ((refs.delivery(copy), reason) for copy in (*copies[:2], *other_type))
             ends = (end for end in self._observed.disconnects if end.connection == copies[0].connection)
             self.selected += ((refs.disconnect(end), reason) for end in ends)
+
+    def _type(self, message: Transfer) -> bytes:
+        return shape(self._network.content(message).encode(errors="replace"))
 
     def _between_servers(self, carriers: Iterable[Transfer]) -> list[Transfer]:
         servers = self._observed.servers.names

@@ -32,7 +32,7 @@ from .elections import last_election
 from .faults import InjectedFault, loss_text
 from .observed import ExternalTimeline
 from .refs import Ref, Selected
-from .undone_changes import UndoneChange, has_continued_without_sync, suspect_change, undone_change
+from .undone_changes import UndoneChange, UndoneChanges, suspect_change
 
 MAX_FOLLOWED: Final = 2
 
@@ -49,15 +49,14 @@ class _Read(NamedTuple):
 
 
 class _LostFile(NamedTuple):
-    """A kill's damage to a file with the missed value. `was_acknowledged` if it had it at the acknowledgement."""
+    """A kill's damage to a file with the missed value. `undone` is set if the file was lost with a directory change.
 
-    kill: InjectedFault
+    It `was_acknowledged` if the file had the value, and the name that it lost, at the acknowledgement.
+    """
+
     loss: Loss
+    undone: UndoneChange | None
     was_acknowledged: bool
-
-    @property
-    def undoes_acknowledged(self) -> bool:
-        return self.was_acknowledged and self.loss.undone is not None
 
 
 class WrittenValues:
@@ -114,7 +113,8 @@ class WrittenValues:
         if missed is not None:
             election = last_election(self._observed, self._reader, missed.write.invoked, self._responded)
             path = [*self._copies(missed), *election]
-            yield from path if self._undone_with_value is None else _on_disk_of(self._lost_files[0].loss.server, path)
+            undone = self._lost_files[0].undone if self._lost_files else None
+            yield from path if undone is None else _on_disk_of(undone.call.server, path)
             if not missed.was_copied:  # No other server had the value in a file at the acknowledgement.
                 yield from self._last_peer_message(missed.server, missed.write.invoked, missed.acknowledged)
             yield from self._acknowledgement(missed)
@@ -131,30 +131,18 @@ class WrittenValues:
         missed = self._missed
         if missed is None:
             return
-        unsynced_directories = {lost.loss.server for lost in self._lost_files if lost.undoes_acknowledged}
+        unsynced_directories = {lost.loss.server for lost in self._lost_files if lost.undone and lost.was_acknowledged}
         if facts := missed.at_acknowledgement({kill.family for kill in self._later_kills}, unsynced_directories):
             yield Field(f"Value {missed.value} at the acknowledgement", "; ".join(facts))
         if missed.has_not_reached(self._reader, self._responded):
             yield Field(f"Value {missed.value} at the failure", f"not found in messages to {self._reader}")
-        if self._lost_files and self._undone_with_value is None:
+        if self._lost_files and self._lost_files[0].undone is None:
             loss = self._lost_files[0].loss
             yield Field(f"Lost in {loss.server}/{sanitize_text(loss.path)}", loss_text(loss))
 
     def undone_change(self) -> UndoneChange | None:
         """Return the directory change to report. There is none if the missed value was lost from a file's data."""
-        if self._lost_files and self._lost_files[0].loss.undone is None:
-            return None
-        return self._undone_with_value or suspect_change(self._observed)
-
-    @cached_property
-    def _undone_with_value(self) -> UndoneChange | None:
-        """The change that took away a file with the missed value, unless that file was still being prepared."""
-        if self._missed is None or not self._lost_files:
-            return None
-        lost = self._lost_files[0]
-        undone = undone_change(self._observed, lost.kill, lost.loss, since=self._missed.write.invoked)
-        is_unsynced = undone and (lost.undoes_acknowledged or has_continued_without_sync(self._observed, undone))
-        return undone if is_unsynced else None
+        return self._lost_files[0].undone if self._lost_files else suspect_change(self._observed)
 
     @cached_property
     def _later_kills(self) -> list[InjectedFault]:
@@ -167,12 +155,18 @@ class WrittenValues:
         missed = self._missed
         if missed is None:
             return []
-        lost = [
-            _LostFile(kill, loss, was_acknowledged=_covers(loss, missed.files(loss.server, missed.acknowledged)))
-            for kill in self._later_kills
-            for loss in kill.losses
-            if _covers(loss, missed.files(loss.server, kill.start))
-        ]
+        lost = []
+        for kill in self._later_kills:
+            changes = UndoneChanges(self._observed, kill)
+            servers = {loss.server for loss in kill.losses}
+            at_kill = {server: missed.files(server, kill.start) for server in servers}
+            for loss in (loss for loss in kill.losses if _covers(loss, at_kill[loss.server])):
+                undone = changes.of(loss, since=missed.write.invoked)
+                was_acknowledged = _covers(loss, missed.files(loss.server, missed.acknowledged))
+                was_acknowledged &= undone is None or undone.call.time <= missed.acknowledged
+                # Otherwise the change belongs to a later write, or to a file that was still being prepared.
+                if undone is None or was_acknowledged or undone.was_relied_on:
+                    lost.append(_LostFile(loss, undone, was_acknowledged))
         return sorted(lost, key=lambda file: (not file.was_acknowledged, file.loss.server != missed.server))
 
     @cached_property

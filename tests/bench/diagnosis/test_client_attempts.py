@@ -180,9 +180,9 @@ def test_a_retry_between_servers_is_shown() -> None:
 def test_a_duplicate_shows_the_snapshot_among_its_retries() -> None:
     run = run_with_append("17 17 ")
     exchange(run, "n1", 100, "add 17_", "OK")
-    for time, message in enumerate([b"append 17_"] * 3 + [b"snapshot 17_"], 200):
+    for time, message in enumerate([b"append 17_"] * 3 + [b"snapshot 9_17_"], 200):
         run.send("n1", "n2", time, message, connection=1)
-    assert [row for row in table(run) if "n2" in row] == [*["n1 → n2: append 17_"] * 2, "n1 → n2: snapshot 17_"]
+    assert [row for row in table(run) if "n2" in row] == [*["n1 → n2: append 17_"] * 2, "n1 → n2: snapshot 9_17_"]
 
 
 def test_a_delayed_copy_that_overwrites_a_register_is_shown() -> None:

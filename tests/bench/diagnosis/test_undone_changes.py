@@ -29,9 +29,10 @@ def power_failure(calls, *changes, lost_data=()):
     made = RunBuilder("n1")
     made.operation("c0", "n1", "write", 246, 100, 200)
     made.operation("c1", "n1", "read", None, 5000, 5010)
-    for number, (time, call, *paths) in enumerate(calls, 1):
+    for time, call, *paths in calls:
         data = b"x 246" if call == "write" else b""
-        made.calls.append(FileCall("n1", time * MS, call, *paths, data=data, size=len(data), number=number))
+        is_cut_short = call == "sync" and time > 900
+        made.calls.append(FileCall("n1", time * MS, call, *paths, data=data, size=len(data), is_cut_short=is_cut_short))
     losses = [Loss("n1", change.new_path or change.path, str(change), undone=change) for change in changes]
     losses += (Loss("n1", path, "1 sector") for path in lost_data)
     made.fault("power", "n1", 1000, 2000, stall=1, losses=tuple(losses))
@@ -59,6 +60,8 @@ def test_the_rename_that_stored_the_value_has_a_row_and_corrects_the_claim_of_a_
         ([(150, "remove", "old")], REMOVAL, {}, False),  # The failure may not need this fault.
         ([(900, "remove", "old")], REMOVAL, {"minimal": True}, False),  # The server had no chance to sync.
         ([(900, "remove", "old"), (901, "sync", ".")], REMOVAL, {"minimal": True}, False),
+        ([(900, "remove", "old"), (901, "remove", "older"), (902, "sync", ".")], REMOVAL, CRASH, False),
+        ([(900, "remove", "old"), (901, "sync", "")], REMOVAL, CRASH, False),
         ([(900, "remove", "old"), (901, "sync", "log")], REMOVAL, {"minimal": True}, True),
         ([(140, "create", "new"), (150, "write", "new")], CREATION, {}, True),
         ([(900, "create", "new"), (901, "write", "new")], CREATION, {"minimal": True}, False),  # An unfinished copy.
@@ -70,6 +73,20 @@ def test_only_a_change_that_the_server_relied_on_is_named(calls, change, options
     rows = made.rows("file", **options)
     assert (LABEL in made.fields) == is_named
     assert str(change) in rows or not is_named
+
+
+def test_a_later_rename_is_not_blamed_for_a_value_whose_directory_was_synced():
+    steps = [("write", "new"), ("sync", "new"), ("rename", "new", "data"), ("sync", ".")]
+    made = power_failure([(start + turn, *step) for start in (150, 990) for turn, step in enumerate(steps)], RENAME)
+    made.rows(minimal=True)
+    assert made.fields.keys() == {"Required faults", "Value 246 at the acknowledgement"}
+    assert made.fields["Value 246 at the acknowledgement"] == "synced by n1"
+
+
+def test_a_crash_after_lost_data_is_not_blamed_on_a_removal():
+    made = power_failure([(140, "remove", "old"), (990, "write", "log")], REMOVAL, lost_data=["log"])
+    made.rows(**CRASH)
+    assert LABEL not in made.fields
 
 
 def test_lost_data_takes_precedence_over_an_unrelated_change():

@@ -45,17 +45,24 @@ def test_a_read_shows_the_leader_only_if_all_other_servers_reject_reads(operatio
     for kind, *rejecting, last in map(str.split, operations):
         exchanges = [SimpleNamespace(kind=kind, server=name, meaning="not_leader") for name in rejecting]
         exchanges.append(SimpleNamespace(kind=kind, server=last, meaning="value" if kind == "read" else "ok"))
-        assert roles.update(SimpleNamespace(key="x", time=0), exchanges, now=100) == []
+        assert roles.update(SimpleNamespace(key="x", time=100), exchanges, now=100) == []
 
     assert [call.args[0] for call in recorder.role.call_args_list if call.args[1] == "leader"] == leaders
     assert not any(server.role for server in servers.values())  # Faults do not use these roles.
 
 
-def test_a_leader_that_rejects_a_read_is_no_longer_shown_as_leader():
-    server = SimpleNamespace(role="leader", role_inferred_at=50, role_polled_at=0, up=True, blocked=False)
+@pytest.mark.parametrize(("invoked", "leaders"), [(40, ["n1"]), (60, ["n2"])])
+def test_only_a_read_that_began_after_the_last_write_changes_the_leader(invoked, leaders):
+    defaults = {"role": "", "role_inferred_at": None, "role_polled_at": 0, "up": True, "blocked": False}
+    servers = {name: SimpleNamespace(**defaults) for name in ("n1", "n2")}
     recorder = Mock()
-    roles = InferredRoles(SimpleNamespace(has_several_writers=False), {"n1": server}, recorder)
-    rejection = SimpleNamespace(kind="read", server="n1", meaning="not_leader")
-    for invoked in (40, 60):  # The first rejection may be older than the election.
-        roles.update(SimpleNamespace(time=invoked), [rejection], now=100)
-    recorder.role.assert_called_once_with("n1", "follower", is_inferred=True)
+    inference = SimpleNamespace(has_several_writers=False, roles_after=lambda _write: {"n1": "leader"})
+    roles = InferredRoles(inference, servers, recorder)
+    roles.update(SimpleNamespace(key="x", time=30), [SimpleNamespace(kind="write", server="n1", meaning="ok")], now=50)
+
+    responses = {"n1": "not_leader", "n2": "value"}
+    exchanges = [SimpleNamespace(kind="read", server=name, meaning=meaning) for name, meaning in responses.items()]
+    roles.update(SimpleNamespace(time=invoked), exchanges, now=100)
+
+    latest = dict(call.args for call in recorder.role.call_args_list)
+    assert [name for name, role in latest.items() if role == "leader"] == leaders
