@@ -8,16 +8,17 @@ from typing import Final
 
 from splitbrain.support.units import MILLISECOND
 
-from ...events.schema import IMPORTANT, RELEVANT, KeyEventReason
+from ...events.schema import CONTEXT, IMPORTANT, RELEVANT, KeyEventReason
 from ...traffic.transfer import Transfer
 from . import refs
 from .code.functions import FunctionIndex
 from .observed import ExternalTimeline
 from .refs import Selected
-from .suspect_faults import elections
 
 MAX_PEERS: Final = 2
 SEARCHED_BYTES: Final = 400
+MAX_ELECTION_NS: Final = 100 * MILLISECOND
+"""The votes of one election arrive within this time."""
 MAX_RESPONSE_NS: Final = 50 * MILLISECOND
 """A server responds to a vote request within this time, which includes a sync."""
 
@@ -42,13 +43,16 @@ def last_election(observed: ExternalTimeline, reader: str, written: int, read: i
         is_candidate = peer in peers and since <= transfer.arrived <= read and observed.network.is_message(transfer)
         if is_candidate and transfer.src not in latest.get(peer, ()) and _is_vote(observed, functions, transfer):
             latest.setdefault(peer, {})[transfer.src] = transfer
-    # Votes that a partition held back arrive long after the election that they belong to.
-    exchanges = sorted(latest.values(), key=lambda exchange: any(vote.is_late for vote in exchange.values()))
-    # The winner's role has a row of its own, so one vote is enough.
-    leaders = {span.server for span in elections(observed, [reader]) if since <= span.start <= observed.failed_at}
-    for index, exchange in enumerate(exchanges[: 1 if reader in leaders else MAX_PEERS]):
-        for transfer in _with_request(observed, reader, list(exchange.values())):
-            rank = IMPORTANT if index == 0 and transfer.arrived >= written else RELEVANT
+    exchanges = [list(exchange.values()) for exchange in latest.values()]
+    newest = max((votes[0].arrived for votes in exchanges), default=0)
+
+    def order(votes: list[Transfer]) -> tuple[bool, bool, int]:
+        """The last election's first vote decides it. Votes that a partition held back arrive long after theirs."""
+        return any(vote.is_late for vote in votes), votes[0].arrived < newest - MAX_ELECTION_NS, votes[0].arrived
+
+    for index, votes in enumerate(sorted(exchanges, key=order)[:MAX_PEERS]):
+        for transfer in _with_request(observed, reader, votes):
+            rank = CONTEXT if index else IMPORTANT if transfer.arrived >= written else RELEVANT
             yield refs.delivery(transfer), KeyEventReason("last election before the read", rank)
 
 

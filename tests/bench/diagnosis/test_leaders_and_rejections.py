@@ -6,6 +6,8 @@ from samples.handmade import MS
 from samples.made_runs import RunBuilder, exchange
 
 from splitbrain.reports.counterexample.responses import without_routine_rejections
+from splitbrain.reports.events.rows import row_of
+from splitbrain.reports.events.schema import CONTEXT
 from splitbrain.reports.html.viewer.intervals import server_statuses
 from splitbrain.reports.metrics.churn import QuorumChange
 from splitbrain.reports.model.server_record import RoleSpan
@@ -39,14 +41,16 @@ def test_a_deposed_leader_that_responds_has_its_election_shown():
 
 
 @pytest.mark.parametrize("vote", ["vote 2", "Promise 2"])
-def test_a_known_leader_needs_only_one_vote_and_the_request_that_it_responds_to(vote):
+def test_an_election_shows_its_first_vote_and_the_request_that_it_responds_to(vote):
     made = failover()
     made.send("n3", "n2", 300, b"vote for an earlier term", connection=2)
     for peer, time in ("n1", 4000), ("n2", 4001):
         made.send("n3", peer, time, b"elect 2", connection=int(peer[1]))
         made.send("n3", peer, time + 1, b"ping", connection=int(peer[1]))
         made.send(peer, "n3", time + 2, vote.encode(), connection=int(peer[1]))
-    assert made.rows("deliver") == ["elect 2", vote]
+    made.rows()
+    important = [event for event in made.trace.key_events if event.kind == "deliver" and event.key.rank < CONTEXT]
+    assert [row_of(event).line for event in important] == ["n3 → n1: elect 2", f"n1 → n3: {vote}"]
 
 
 def test_rejections_are_not_routine_if_no_server_accepted_the_operation():
