@@ -144,7 +144,7 @@ class RunResult:
         return failed_checks(self.record, (each.checker for each in self.verdicts if each.validity is Validity.INVALID))
 
     def happens_before(self) -> "nx.DiGraph[int]":
-        """Return the happens-before graph of a simulated run (Lamport 1978).
+        """Return the happens-before graph of a simulated run of Python code (Lamport 1978).
 
         Events are numbered in order and have a `node`, `time`, `kind` and `subject`, such as the message. `invoke` and
         `complete` events also have `operation`, an index into the history. Edges of `kind` "node" link consecutive

@@ -46,7 +46,7 @@ TRIGGER_TIME_FIELDS: Final = ("after", "wait")
 
 
 class Trigger(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_fields=True):
-    """An event that begins or ends a fault. This one kills the first leader as soon as it is elected:
+    """An event that begins or ends a fault. This one kills the next server that is elected leader:
 
     >>> election = Trigger(moment="role", type="leader")
     >>> kill = Fault(family="kill", on="trigger", at=election, lasts="200ms")

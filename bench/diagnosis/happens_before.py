@@ -9,7 +9,6 @@ from splitbrain.histories.event import Invocation
 from splitbrain.nemesis.plan import Plan
 from splitbrain.reports.model.record import RunRecord
 from splitbrain.reports.trace.steps import Step
-from splitbrain.systems.mode_names import to_public_mode
 
 from ..checking.live_check import LiveChecker
 from ..definition.test import Test
@@ -22,9 +21,7 @@ def happens_before(test: Test, plan: Plan, record: RunRecord) -> "nx.DiGraph[int
     """Repeat a run with every step recorded, and return the graph that `RunResult.happens_before` describes."""
     # Steps can be recorded only for Python nodes in this process.
     if runtime_kind_for(test).inspect is None:
-        raise UsageError(
-            f"happens_before() needs a simulated run, but this one ran in {to_public_mode(test.world)} mode"
-        )
+        raise UsageError("happens_before() needs a simulated run of Python nodes or services: read its trace instead")
     if record.grade == "interrupted":
         raise UsageError("happens_before() needs a complete run, but this one was interrupted: run the test again")
     prepared = prepare(test, plan)

@@ -4,6 +4,7 @@ from abc import abstractmethod
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
+from itertools import pairwise
 from typing import Final, NamedTuple
 
 from msgspec import structs
@@ -296,9 +297,11 @@ def add_losses(effect: Effect, losses: Sequence[Loss]) -> None:
     if not losses:
         return
     distinct = [loss for loss in losses if not loss.is_source_of_rename] or losses
-    first, *others = sorted(distinct, key=lambda loss: not loss.is_torn)[:3]
-    # Replicas often lose the same directory change, which is named once.
-    others = [structs.replace(loss, what="") if loss.undone and loss.what == first.what else loss for loss in others]
+    named = sorted(distinct, key=lambda loss: not loss.is_torn)[:3]
+    # Replicas often lose the same directory change, which is named once: `n1/wal, n2/wal (rename new → wal)`.
+    for index, (loss, following) in enumerate(pairwise(named.copy())):
+        if loss.undone and loss.what == following.what:
+            named[index] = structs.replace(loss, what="")
     more = f" and {len(distinct) - 3} more" if len(distinct) > 3 else ""
-    effect.detail += f" (unsynced changes of {', '.join(map(str, (first, *others)))}{more} lost)"
+    effect.detail += f" (unsynced changes of {', '.join(map(str, named))}{more} lost)"
     effect.losses += tuple(losses)

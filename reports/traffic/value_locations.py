@@ -7,6 +7,7 @@ The facts come from a search for the value's bytes, which misses unknown encodin
 evidence: for example, that a server completed no sync at all, or that the search found the value elsewhere.
 """
 
+import posixpath
 from collections.abc import Iterator, Sequence, Set
 from dataclasses import dataclass
 from functools import cached_property
@@ -122,9 +123,12 @@ class ValueLocations:
         if not kill_types or (kill_types == {"kill"} and not synced_servers and self.calls(self.server, time)):
             return
         if synced_servers:
-            if durable := [server for server in synced_servers if server not in unsynced_directories]:
+            # If one server lost its rename, another one's may have survived only by chance.
+            at_risk = filter(self._has_unsynced_rename, synced_servers) if unsynced_directories else ()
+            unnamed = sorted({*unsynced_directories, *at_risk}.intersection(synced_servers))
+            if durable := [server for server in synced_servers if server not in unnamed]:
                 yield f"synced by {', '.join(durable)}"
-            if unnamed := [server for server in synced_servers if server in unsynced_directories]:
+            if unnamed:
                 yield f"file synced by {', '.join(unnamed)}, but not its directory"
         elif self.was_in_no_synced_file:
             yield "synced by no server"
@@ -132,6 +136,17 @@ class ValueLocations:
             yield f"written to {self.server}/{sanitize_text(next(iter(files)), 80)}, not synced"
         elif self.has_synced_nothing(self.server, time):
             yield f"not synced by {self.server}"
+
+    def _has_unsynced_rename(self, server: str) -> bool:
+        """Return whether the value's file was renamed without a directory sync before the acknowledgement."""
+        paths = self.files(server, self.acknowledged)
+        unsynced = set[str]()
+        for call in self.calls(server, self.acknowledged):
+            if call.call == "rename" and call.new_path in paths:
+                unsynced.add(posixpath.dirname(call.new_path) or ".")
+            elif _is_synced_by(call, self.acknowledged):
+                unsynced = unsynced - {call.path} if call.path else set()  # The path "" covers all files.
+        return bool(unsynced)
 
     @property
     def _is_known_unreplicated(self) -> bool:

@@ -402,4 +402,6 @@ def _run_of(row: ResultRow) -> tuple[object, ...]:
 def _value_as_example(row: ResultRow) -> tuple[int, ...]:
     """Rank a passed run. One that is already saved comes first: it ran in real time, and cannot be rerun."""
     has_failover = bool(row.tested and row.tested.failovers)
-    return bool(row.directory), row.is_from_seed, has_failover, row.faults_hit > 0, not row.caveats, -row.number
+    if row.other_warnings:  # The first of these is printed, and its logs explain the warning.
+        return bool(row.directory), True, -row.number
+    return bool(row.directory), False, row.is_from_seed, has_failover, row.faults_hit > 0, not row.caveats, -row.number

@@ -48,7 +48,9 @@ def _tried(tally: Tally, tried: Mapping[str, set[str]]) -> str:
         system: {name for forecast in tally.outlook.forecasts[system] for name in forecast.attempted} - names
         for system, names in tried.items()
     }
-    parts = (("Tried", _features(tally, tried, with_counts)), ("Planned without effect", _features(tally, missed)))
+    # A failure ends a search, whose later runs are then discarded.
+    without_effect = "" if tally.failures else _features(tally, missed)
+    parts = (("Tried", _features(tally, tried, with_counts)), ("Planned without effect", without_effect))
     return ". ".join(f"{heading}: {text}" for heading, text in parts if text)
 
 

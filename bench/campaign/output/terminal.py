@@ -177,6 +177,15 @@ def verdict_line(triage: Triage, spent: str) -> Line:
     return Line("; ".join(filter(None, (text, triage.caveat))), tone, verdict=True)
 
 
+def warning_sentences(tally: Tally) -> Iterator[str]:
+    """Yield the warnings of each system's first passing run that has any."""
+    for system, (runs, example) in sorted(tally.warned.items()):
+        others = f" ({number_of(runs - 1, 'other passing run')} also had warnings)" if runs > 1 else ""
+        name = sanitize_text(tally.name_of(system))
+        for text in example.other_warnings:
+            yield f"warning: {name}, seed {example.seed}: {sanitize_text(text, 1_000)}{others}"
+
+
 def listed_groups(triage: Triage) -> list[FailureGroup]:
     """The groups to show. Inconclusive runs are only counted, unless there are too many for the campaign to pass."""
     return [group for group in triage.failure_groups if triage.inconclusive_reason or not group.is_inconclusive]
@@ -228,11 +237,7 @@ def totals(tally: Tally, *, verbose: bool = False) -> Iterator[Line]:
         if verbose and sites.tried:
             yield Line(f"{name(system)}: {sites.sentence}")
             yield from (Line(f"  {sanitize_text(row, 1_000)}", "dim") for row in sites.rows())
-    for system, (runs, example) in sorted(tally.warned.items()):
-        others = f" ({number_of(runs - 1, 'other passing run')} also had warnings)" if runs > 1 else ""
-        for text in example.other_warnings:
-            yield Line(f"warning: {name(system)}, seed {example.seed}: {sanitize_text(text, 1_000)}{others}", "unsure")
-    yield from (Line(text, "unsure") for text in tally.caveat_sentences)
+    yield from (Line(text, "unsure") for text in (*warning_sentences(tally), *tally.caveat_sentences))
     yield from ignored_lines(tally)
     for system, shares in tally.assertions.items():
         yield from _assertion_lines(tally.name_of(system), shares)

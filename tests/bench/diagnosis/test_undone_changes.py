@@ -3,6 +3,7 @@
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 from samples.handmade import MS
 from samples.made_runs import RunBuilder
 from traced import needs_tracer
@@ -81,6 +82,21 @@ def test_a_later_rename_is_not_blamed_for_a_value_whose_directory_was_synced():
     made.rows(minimal=True)
     assert made.fields.keys() == {"Required faults", "Value 246 at the acknowledgement"}
     assert made.fields["Value 246 at the acknowledgement"] == "synced by n1"
+
+
+@pytest.mark.parametrize(
+    ("last_sync", "claim"),
+    [
+        ("other", "file synced by n1, n2, but not its directory"),
+        (".", "synced by n2; file synced by n1, but not its directory"),
+    ],
+)
+def test_a_rename_that_survived_by_chance_does_not_count_as_synced(last_sync, claim):
+    made = power_failure([(150, "write", "new"), (151, "sync", "new"), (152, "rename", "new", "data")], RENAME)
+    made.servers = replace(made.servers, names=("n1", "n2"))
+    made.calls += [*(replace(call, server="n2") for call in made.calls), FileCall("n2", 153 * MS, "sync", last_sync)]
+    made.rows()
+    assert made.fields["Value 246 at the acknowledgement"].endswith(f"; {claim}")
 
 
 def test_a_crash_after_lost_data_is_not_blamed_on_a_removal():

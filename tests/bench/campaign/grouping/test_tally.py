@@ -78,6 +78,7 @@ def test_the_warnings_of_runs_that_pass_are_shown() -> None:
     assert [line.text for line in totals(tally)] == [
         "warning: raft, seed 2: 2 reads were too quick (1 other passing run also had warnings)"
     ]
+    assert tally.passing_examples["raft"].seed == 2
 
 
 def test_new_failures_are_listed_first_and_known_failures_last() -> None:
