@@ -7,7 +7,6 @@ from typing import Final, TypeVar
 
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.nemesis.display import format_fault_detail
-from splitbrain.nemesis.family import PERMANENT
 from splitbrain.nemesis.fault import NO_TARGET, Effect
 
 from .labels import fault_name
@@ -91,5 +90,7 @@ def describe_series(faults: Sequence[Span], clock: TimeFormat) -> str:
 
 def _ends(start: NemesisEvent, stop: NemesisEvent) -> bool:
     if stop.what == "heal":
+        from splitbrain.nemesis.family import PERMANENT  # A history without faults should not load their types.
+
         return not (start.fault in PERMANENT and start.targets)
     return start.unit == stop.unit and (stop.fault is None or start.fault == stop.fault)
