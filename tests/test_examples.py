@@ -61,9 +61,13 @@ def session(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[dict[st
 
 
 @pytest.mark.parametrize("source", list(chapters()))
-def test_examples_print_what_the_manual_shows(source: str, session: dict[str, Any], cli: Any) -> None:
+def test_examples_print_what_the_manual_shows(
+    source: str, session: dict[str, Any], cli: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
     for command in re.findall(r"# after `splitbrain (.*)`", source):
         assert cli(command).exit_code == 0
+    for path in Path().glob("*.py"):  # Other tests import modules with these names.
+        monkeypatch.delitem(sys.modules, path.stem, raising=False)
     session |= {name: getattr(splitbrain, name) for name in splitbrain._HOME.keys() & re.findall(r"\w+", source)}
     test = doctest.DocTestParser().get_doctest(source, {}, "examples", None, 0)
     test.globs = session  # Not a copy, because a system must be importable from its module.
