@@ -117,7 +117,7 @@ def store(flaw):
 def test_a_resumed_search_has_the_runs_of_a_campaign(tmp_path):
     plan = CampaignPlan(tests=(Job(test=store("none")),))
     jobs = SearchJobs(plan.tests, tmp_path, only=["aimed", "drawn"])
-    for number in range(3):
+    for number in range(4):
         row = run_job(jobs.planned(plan.job(number)))
         jobs.on_result(row)
         [attempt] = search(BUG, store("none"), tmp_path / "search.jsonl", number + 1, without=["walk", "stall"])
