@@ -11,7 +11,7 @@ from splitbrain.errors import ContractError, UsageError
 
 from .definition.dates import SEEDED, default_date
 from .definition.test import Test
-from .run import RunResult
+from .pipeline.run import RunResult
 
 
 def with_date_fallback(run: Callable[[Test], RunResult], test: Test, note: Callable[[str], None]) -> RunResult:

@@ -13,7 +13,7 @@ from splitbrain.reports.model.record import Doubt
 from splitbrain.reports.terminal.line import Line
 
 from .definition.recorded_walk import is_reduced
-from .run import RunResult
+from .pipeline.run import RunResult
 from .runner.replay_command import replay_command
 from .storage.file_names import OTHERS, RESULTS
 from .storage.run_directory import read_record

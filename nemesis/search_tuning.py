@@ -238,7 +238,7 @@ RECOVERY_TIMEOUT_NS: Final = 20 * SECOND
 INSTANT_NS: Final = 1000
 """Shorter than any step of a server."""
 
-# Executing a churn run (bench/runner/controllers/churn.py)
+# Executing a churn run (bench/runner/churn/controller.py)
 
 QUICK_RESTART_NS: Final = 10 * MILLISECOND
 """How long a server stays down. It should be back before the next election begins."""
@@ -262,7 +262,7 @@ KEYS_AFTER_RESTART: Final = 2
 MAX_UNSERVED_MAJORITIES: Final = 3
 """A churn run ends once a majority has failed to serve this many times. Such a system needs all its servers."""
 
-# Executing a churn run of nodes or services (bench/runner/controllers/node_churn.py)
+# Executing a churn run of nodes or services (bench/runner/churn/node_controller.py)
 
 MAX_READS_PER_STEP: Final = 12
 """A step reads at most this many keys, the most recently written. Reads are most of a churn run's cost."""
@@ -296,7 +296,7 @@ MESSAGE_FAULTS: Final[dict[MessageFault, MessageFaultSettings]] = {
 }
 """The faults behind `Scene.message_faults`. They are mild enough for a bare majority to make progress."""
 
-# Executing a churn run of a course lab (bench/runner/controllers/lab_churn.py)
+# Executing a churn run of a course lab (bench/runner/churn/lab_controller.py)
 
 LAB_MESSAGE_FAULTS: Final[dict[MessageFault, MessageFaultSettings]] = {
     "loss": MessageFaultSettings("packets.reset", "replies", 0.8, 0),
@@ -308,7 +308,7 @@ LAB_REQUESTS_NS: Final = 300 * MILLISECOND
 LAB_READ_EVERY: Final = 3
 """One in this many concurrent requests is a read."""
 
-# Executing a crash-point run (injection/crash_point_selector.py, bench/runner/controllers/crash_points.py)
+# Executing a crash-point run (injection/crash_point_selector.py, bench/runner/crash_points/controller.py)
 
 DOWNTIME_NS: Final = 100 * MILLISECOND
 """How long a server stays down. It usually repeats its operation after the restart, and gets one step further."""

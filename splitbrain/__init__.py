@@ -23,22 +23,23 @@ from typing import TYPE_CHECKING
 __version__ = "0.12.0"
 
 if TYPE_CHECKING:
-    from .bench.campaign.grouping.dataframe import campaign_results as campaign_results
-    from .bench.checking.check import check as check
-    from .bench.definition.generators import Generator as Generator
-    from .bench.definition.generators import Mix as Mix
-    from .bench.definition.generators import PerKey as PerKey
-    from .bench.definition.generators import Repeat as Repeat
-    from .bench.definition.generators import Request as Request
-    from .bench.definition.test import Test as Test
-    from .bench.definition.workload import Calls as Calls
-    from .bench.definition.workload import Workload as Workload
-    from .bench.recorder.recorder import Recorder as Recorder
-    from .bench.run import RunResult as RunResult
-    from .bench.run import run as run
-    from .bench.runtimes.services.declare import service as service
-    from .bench.testing.seeds import seeds as seeds
-    from .bench.testing.verify import verify as verify
+    from splitbrain.bench.campaign.grouping.dataframe import campaign_results as campaign_results
+    from splitbrain.bench.checking.files.check import check as check
+    from splitbrain.bench.definition.generators import Generator as Generator
+    from splitbrain.bench.definition.generators import Mix as Mix
+    from splitbrain.bench.definition.generators import PerKey as PerKey
+    from splitbrain.bench.definition.generators import Repeat as Repeat
+    from splitbrain.bench.definition.generators import Request as Request
+    from splitbrain.bench.definition.test import Test as Test
+    from splitbrain.bench.definition.workload import Calls as Calls
+    from splitbrain.bench.definition.workload import Workload as Workload
+    from splitbrain.bench.pipeline.run import RunResult as RunResult
+    from splitbrain.bench.pipeline.run import run as run
+    from splitbrain.bench.recorder.recorder import Recorder as Recorder
+    from splitbrain.bench.runtimes.services.declare import service as service
+    from splitbrain.bench.testing.seeds import seeds as seeds
+    from splitbrain.bench.testing.verify import verify as verify
+
     from .checkers.checker import Budget as Budget
     from .checkers.checker import Checker as Checker
     from .checkers.linearizability import linearizable as linearizable
@@ -120,11 +121,11 @@ _MODULES = {
     "bench.definition.generators": ("Generator", "Mix", "PerKey", "Repeat", "Request"),
     "bench.testing.seeds": ("seeds",),
     "bench.recorder.recorder": ("Recorder",),
-    "bench.run": ("RunResult", "run"),
+    "bench.pipeline.run": ("RunResult", "run"),
     "bench.definition.test": ("Test",),
     "bench.testing.verify": ("verify",),
     "bench.definition.workload": ("Calls", "Workload"),
-    "bench.checking.check": ("check",),
+    "bench.checking.files.check": ("check",),
     "checkers.checker": ("Budget", "Checker"),
     "checkers.linearizability": ("linearizable",),
     "checkers.models": ("Model", "cas_register", "kv", "register"),

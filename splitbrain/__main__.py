@@ -10,16 +10,17 @@ def main() -> None:
         from .support.garbage_collection import loading_modules
 
         with loading_modules():
-            from .bench.cli.hash_seed import SIMULATING_COMMANDS, fix_hashes
+            from splitbrain.bench.cli.hash_seed import SIMULATING_COMMANDS, fix_hashes
 
             fix_hashes(sys.argv[1:])
-            from .bench.cli.main import run
-            from .bench.cli.output import with_output_status
+            from splitbrain.bench.cli.main import run
+            from splitbrain.bench.cli.output import with_output_status
+
             from .support.standard_output import ignore_output_errors
 
         ignore_output_errors()
         if sys.argv[1:2] and sys.argv[1] in SIMULATING_COMMANDS:
-            from .bench.cli.handler_watchdog import watch_handlers
+            from splitbrain.bench.cli.handler_watchdog import watch_handlers
 
             watch_handlers()
         code = with_output_status(run(sys.argv[1:]))

@@ -20,56 +20,22 @@ ORDERS = {
     "": ("errors", "support", "compat", *LAYERS),
     "reports": ("formatting", "events", "counterexample", "model", "metrics", "terminal", "traffic", "trace", "html"),
     "bench": (
-        *(
-            "exit_codes",
-            "verdict_guard",
-            "definition",
-            "workloads",
-            "runtimes",
-            "applications",
-            "storage",
-            "checking",
-            "recorder",
-            "runner",
-            "time_budget",
-            "slow_run",
-            "diagnosis",
-            "run_writer",
-            "execution",
-            "traced_rerun",
-            "run_result",
-            "run_settings",
-            "replay_check",
-            "run_analysis",
-            "run",
-            "secondary_failures",
-            "investigation",
-            "date_fallback",
-        ),
+        *("exit_codes", "verdict_guard", "definition", "workloads", "runtimes", "applications", "storage", "checking"),
+        *("recorder", "runner", "time_budget", "diagnosis", "pipeline"),
+        *("secondary_failures", "investigation", "date_fallback"),
         *("dense", "shrinking", "search", "regression", "model_checking", "campaign"),
         *("labs", "kits", "testing", "web", "cli"),
     ),
+    "bench.pipeline": (
+        *("slow_run", "run_writer", "execution", "traced_rerun", "run_result", "run_settings", "replay_check"),
+        *("run_analysis", "run"),
+    ),
     "bench.campaign": ("execution", "grouping", "tracking", "output", "seed_series", "session", "orchestration"),
     "bench.runtimes": (
-        *(
-            "arch",
-            "actions",
-            "activity",
-            "traceback_lines",
-            "file_limit",
-            "file_usage",
-            "permission_hints",
-            "logged_tracebacks",
-            "crash",
-            "nested_loop",
-            "runtime",
-            "provenance",
-            "capabilities",
-            "kind",
-        ),
-        *("bundle", "assertions", "logs", "base", "nodes", "services", "processes", "shims", "ssh", "tracer"),
-        "network_advice",
-        *("simulated", "local", "adapters", "maelstrom", "live_cluster", "registry"),
+        *("arch", "actions", "activity", "file_limit", "file_usage", "permission_hints", "nested_loop", "runtime"),
+        *("provenance", "capabilities", "kind", "bundle", "assertions", "crashes", "base"),
+        *("nodes", "services", "processes", "shims", "ssh", "tracer", "network_advice"),
+        *("node_simulator", "node_processes", "adapters", "maelstrom", "live_cluster", "registry"),
     ),
 }
 """The entries of these packages. Each may import only from entries before it."""
@@ -77,11 +43,11 @@ MAY_LOAD_LATE = {
     "histories/history.py": ("histories.", "checkers.linearizability.as_porcupine", "reports."),
     "checkers/verdict.py": ("reports.",),
     "bench/definition/catalogue.py": ("bench.workloads.", "bench.labs.", "bench.applications.", "bench.runtimes."),
-    "bench/run_result.py": ("bench.run",),
+    "bench/pipeline/run_result.py": ("bench.pipeline.run",),
     "bench/definition/user_files.py": ("bench.applications.",),
 }
 """The only upward references: convenience methods such as `History.plot`, and the look-up of systems by name."""
-RUNTIMES = {"simulated", "local", "adapters", "maelstrom", "live_cluster"}
+RUNTIMES = {"node_simulator", "node_processes", "adapters", "maelstrom", "live_cluster"}
 TEMPLATES = ROOT / "bench" / "templates"
 """What `splitbrain new` writes: code of its users."""
 FOLDERS = [*(ROOT / layer for layer in LAYERS), ROOT / "splitbrain" / "support", ROOT / "splitbrain" / "compat"]
@@ -137,7 +103,7 @@ def imports() -> list[tuple[str, tuple[str, ...], tuple[str, ...]]]:
 
 
 def late_names() -> Iterator[tuple[Path, str, str]]:
-    """Each string such as `"splitbrain.bench.run:run"`, with its file and that file's package."""
+    """Each string such as `"splitbrain.bench.pipeline.run:run"`, with its file and that file's package."""
     for path in MODULES:
         for home in re.findall(r'"((?:splitbrain)?\.[\w.]+:\w+)"', path.read_text()):
             yield path, home, ".".join(("splitbrain", *name_of(path)[:-1]))
@@ -164,6 +130,15 @@ def test_imports_follow_the_layer_order(package: str) -> None:
 @pytest.mark.slow
 def test_no_runtime_imports_another() -> None:
     assert not {f"{place} imports {to}" for place, at, to in entries("bench.runtimes") if {at, to} <= RUNTIMES}
+
+
+@pytest.mark.slow
+def test_checking_a_file_is_apart_from_deciding_a_run() -> None:
+    assert not {f"{place} imports {to}" for place, at, to in entries("bench.checking") if {at, to} == {"files", "runs"}}
+
+
+def test_at_most_six_modules_are_loose_in_bench() -> None:
+    assert len([path for path in (ROOT / "bench").glob("*.py") if path.name != "__init__.py"]) <= 6
 
 
 @pytest.mark.slow

@@ -22,11 +22,11 @@ from splitbrain.support.interrupts import INTERRUPTS
 from splitbrain.support.processor_time import processor_time
 
 from ..definition.catalogue import SYSTEMS
-from ..run import KEEPS_FAILURE, Progress, RunResult
+from ..pipeline.run import KEEPS_FAILURE, Progress, RunResult
+from ..pipeline.slow_run import explaining_slow_run
 from ..runner.preparation import provenance_of
 from ..runtimes.registry import runtime_kind_for
 from ..search.search_run import LOCALIZATION_SECONDS
-from ..slow_run import explaining_slow_run
 from ..storage.run_directory import run_path
 from .execution.early_verdicts import EarlyVerdicts
 from .execution.forecast import Outlook

@@ -1,1 +1,1 @@
-"""Chooses the checkers for a history, and runs them in stages."""
+"""Turns checkers' results into a verdict, for a recorded file (files/) and for a run (runs/). Start at decision.py."""

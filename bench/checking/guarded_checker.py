@@ -11,7 +11,7 @@ from splitbrain.errors import SplitbrainError, UsageError
 from splitbrain.histories.history import History
 from splitbrain.support.tracebacks import line_of
 
-from ..runtimes.traceback_lines import traceback_lines
+from ..runtimes.crashes.traceback_lines import traceback_lines
 from .grades import CheckerError
 
 

@@ -29,12 +29,12 @@ from splitbrain.histories.operation import Outcome, Value
 from splitbrain.systems.node import Node
 from splitbrain.systems.system import System, deployment_of
 
-from ..runtimes.local.boot import codec_of
-from ..runtimes.local.disk import FileDisk
-from ..runtimes.local.node import LinkGuarantees, LocalNode
 from ..runtimes.maelstrom.operations import RequestedOperation, failure, operations_of, reply_of
 from ..runtimes.maelstrom.requests import Body
 from ..runtimes.maelstrom.services import error
+from ..runtimes.node_processes.boot import codec_of
+from ..runtimes.node_processes.disk import FileDisk
+from ..runtimes.node_processes.node import LinkGuarantees, LocalNode
 from ..runtimes.nodes.clock import MonotonicClock
 from ..runtimes.nodes.host import Host
 from ..runtimes.processes.networks.framing import SocketAddress

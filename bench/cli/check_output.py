@@ -23,8 +23,8 @@ from splitbrain.support import output_file
 from splitbrain.support.garbage_collection import without_collector
 from splitbrain.support.shell import join, quote
 
-from ..checking.check_history import CheckResult
-from ..checking.checker_choice import assumptions_of
+from ..checking.files.check_history import CheckResult
+from ..checking.files.checker_choice import assumptions_of
 from ..checking.grades import format_guarantees
 from .verbosity import verbosity
 

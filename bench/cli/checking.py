@@ -28,8 +28,8 @@ from splitbrain.support.memory_limit import OUT_OF_MEMORY, memory_reserve
 from splitbrain.support.option_lists import assignments
 from splitbrain.support.threads import native_threads
 
-from ..checking.check_history import CheckOptions, CheckResult, check_history
-from ..checking.checker_choice import level_named, model_named
+from ..checking.files.check_history import CheckOptions, CheckResult, check_history
+from ..checking.files.checker_choice import level_named, model_named
 from ..exit_codes import BAD_INPUT, NOT_A_PASS, exit_code_for, worst
 from .check_output import choices, details, field_mapping_lines, headline, to_json, write_report
 from .histories import (
@@ -173,7 +173,7 @@ def _checks(
     files = [*dict(checks)]
     if len(files) < 2 or join is False:
         return [check for _, check in checks]
-    from ..checking.joined_files import check_joined, compare_joined_and_separate, groups_among, name_of
+    from ..checking.files.joined_files import check_joined, compare_joined_and_separate, groups_among, name_of
 
     if join:
         return [_Check(files[0], [*paths, "--join"], partial(check_joined, files, options_for(files[0]), budget))]

@@ -15,7 +15,7 @@ from splitbrain.support.units import MILLISECOND
 
 from ..definition.test import Test
 from ..exit_codes import OWN_ERROR, VALID
-from ..run import Recording, run
+from ..pipeline.run import Recording, run
 from ..runner.replay_command import replay_command
 from ..storage.run_directory import link_latest
 from .common_options import runs_dir

@@ -49,8 +49,8 @@ from ..definition.recorded_walk import is_reduced
 from ..definition.test import Test
 from ..diagnosis.divergence import RunObservation, divergence
 from ..exit_codes import INVALID, exit_code_for
-from ..run import RunResult
-from ..run_writer import results_of
+from ..pipeline.run import RunResult
+from ..pipeline.run_writer import results_of
 from ..runner.preparation import provenance_of, resolve
 from ..runner.replay_command import replay_command
 from ..runtimes.provenance import differences, host_changes

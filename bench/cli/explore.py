@@ -19,10 +19,10 @@ from ..exit_codes import INVALID, NOT_A_PASS, VALID
 from ..model_checking.exploration import Strategy, explore
 from ..model_checking.problem import Bounds, Problem
 from ..model_checking.traces import as_test, format_result
-from ..run import Recording
+from ..pipeline.run import Recording
+from ..regression.regression_test import regression_test_source
 from ..runner.main_loop import Progress
 from ..runner.replay_command import replay_command
-from ..shrinking.regression_test import regression_test_source
 from ..storage.run_directory import link_latest, run_path
 from . import completion, former_names
 from .common_options import runs_dir

@@ -26,7 +26,7 @@ WARN_SECONDS: Final = 5
 INTERRUPT_SECONDS: Final = 60
 
 # Module names, or parts of them: the simulator's loop, the wrappers of services, and their threads.
-SIMULATOR: Final = "bench.runtimes.simulated.loop"
+SIMULATOR: Final = "bench.runtimes.node_simulator.loop"
 SERVICES: Final = ".bench.runtimes.services."
 THREADS: Final = "splitbrain.bench.runtimes.services.threads"
 

@@ -23,13 +23,13 @@ from splitbrain.support.units import SECOND
 
 from ..definition.test import Test
 from ..exit_codes import exit_code_for
-from ..run_writer import results_of
+from ..pipeline.run_writer import results_of
 from ..storage.file_names import REPORT, SHRUNK_DIR
 from ..storage.run_directory import Results, read_results
 from .terminal import display_path
 
 if TYPE_CHECKING:
-    from ..run import RunResult
+    from ..pipeline.run import RunResult
 
 SCHEMA: Final = 1
 

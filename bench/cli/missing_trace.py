@@ -10,14 +10,14 @@ from splitbrain.support import output_file
 from splitbrain.support.interrupts import INTERRUPTS
 
 from ..definition import catalogue
-from ..run_writer import report_of
+from ..pipeline.run_writer import report_of
+from ..pipeline.traced_rerun import traced_run
 from ..runner.preparation import prepare
 from ..runner.prepared_run import PreparedRun
 from ..runner.replay_command import replay_command
 from ..runtimes.registry import runtime_kind_for
 from ..storage.file_names import REPORT
 from ..storage.run_directory import read_plan, wrap_os_errors
-from ..traced_rerun import traced_run
 from .foreign_runs import is_foreign
 from .recorded_runs import architecture_problem, load_stored_test
 from .terminal import announce

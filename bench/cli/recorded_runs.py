@@ -25,7 +25,7 @@ from ..definition.project import ISOLATED, changes_tests
 from ..definition.test import Test
 from ..definition.user_files import comparable_hashes, module_file
 from ..exit_codes import INVALID, exit_code_for
-from ..run import Progress, Recording, RunResult, run
+from ..pipeline.run import Progress, Recording, RunResult, run
 from ..runner.replay_command import replay_command
 from ..runtimes.arch.host import architecture_label, architecture_mismatch
 from ..runtimes.bundle import relocated

@@ -29,8 +29,8 @@ from ..definition.recorded_walk import is_reduced
 from ..definition.test import Test
 from ..diagnosis.divergence import RunObservation, divergence
 from ..exit_codes import INVALID, NOT_A_PASS, VALID, exit_code_for
+from ..pipeline.run import RunResult
 from ..regression.stored_test import Assessment, StoredFailure
-from ..run import RunResult
 from ..runner.search_command import search_command
 from ..runtimes.provenance import Provenance, host_changes, recorded_version, system_changes
 from ..shrinking.checkpoint import read_checkpoint

@@ -13,7 +13,7 @@ from splitbrain.support.loading import resolve
 
 from ..definition import catalogue
 from ..definition.test import Test
-from ..run import RunResult
+from ..pipeline.run import RunResult
 from ..runtimes.registry import runtime_kind_for
 from ..storage.run_directory import run_path
 from . import completion

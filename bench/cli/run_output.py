@@ -22,12 +22,12 @@ from splitbrain.support.interrupts import INTERRUPTS
 
 from ..definition.test import Test
 from ..investigation import Investigation
-from ..run import Recording, RunResult, run
-from ..run_writer import results_of
+from ..pipeline.run import Recording, RunResult, run
+from ..pipeline.run_writer import results_of
+from ..pipeline.slow_run import explaining_slow_run
 from ..runner.replay_command import replay_command
 from ..runtimes.registry import runtime_kind_for
 from ..secondary_failures import saved_secondary_failures
-from ..slow_run import explaining_slow_run
 from ..storage.file_names import HISTORY, REPORT
 from ..storage.run_directory import CAPTURE, DATA, LOGS, Results, link_latest, with_saved_key_events
 from ..time_budget import TimeBudget

@@ -19,7 +19,7 @@ from ..campaign.tracking.triage import Triage
 from ..definition.recorded_walk import is_reduced
 from ..definition.test import Test
 from ..exit_codes import BAD_INPUT, VALID, worst
-from ..run import RunResult
+from ..pipeline.run import RunResult
 from ..runner.replay_command import duration
 from ..search.disabled_strategies import disabled_strategy_notes
 from ..verdict_guard import VerdictGuard

@@ -18,7 +18,7 @@ from splitbrain.reports.terminal.line import Line
 from splitbrain.reports.trace.storage import TRACE
 from splitbrain.support import output_file
 
-from ..checking.checker_choice import checkers_of_run
+from ..checking.files.checker_choice import checkers_of_run
 from ..exit_codes import INVALID, exit_code_for
 from ..runner.replay_command import replay_command
 from ..storage.campaign_directories import is_campaign

@@ -28,16 +28,16 @@ from ..definition.choices import with_choices
 from ..definition.test import Test
 from ..exit_codes import INVALID
 from ..investigation import Investigation, NotSaved
+from ..pipeline.run import RunResult
+from ..pipeline.run_writer import results_of
+from ..regression.regression_test import regression_test_source
 from ..regression.stored_test import run_stored
-from ..run import RunResult
-from ..run_writer import results_of
 from ..runner.main_loop import Progress
 from ..runner.preparation import provenance_of, resolve
 from ..runtimes.registry import runtime_kind_for
 from ..secondary_failures import secondary_failure_lines
 from ..shrinking.checkpoint import save_original
 from ..shrinking.history import smallest
-from ..shrinking.regression_test import regression_test_source
 from ..shrinking.shrinker import renumbered, size_of
 from ..shrinking.stored_run import StoredRunShrinker
 from ..storage.run_directory import HISTORY, link_latest, read_record, run_path

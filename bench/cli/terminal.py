@@ -20,7 +20,7 @@ from .verbosity import verbosity
 if TYPE_CHECKING:
     from rich.live import Live
 
-    from ..run import Progress
+    from ..pipeline.run import Progress
 
 LIVE_INTERVAL_SECONDS = 0.1
 """Seconds between two updates of the progress on a terminal."""

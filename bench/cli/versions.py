@@ -23,10 +23,10 @@ from splitbrain.systems.database import programs_of
 from ..campaign.grouping.versions import VersionTally, comparisons
 from ..definition.test import Test
 from ..exit_codes import INVALID, NOT_A_PASS, VALID
+from ..pipeline.run import Recording, run
 from ..regression.needs import unmet_stored_need
 from ..regression.stored_test import run_stored
 from ..regression.variations import FIRST_SEED, variation
-from ..run import Recording, run
 from ..runner.preparation import plan_of, resolve
 from ..runner.replay_command import command as command_of
 from ..runner.replay_command import replay_command

@@ -22,9 +22,9 @@ from splitbrain.support.units import MILLISECOND
 from ..definition.generators import Context, Request, Update, Wait
 from ..definition.recorded_walk import with_walk
 from ..definition.test import Test
-from ..runner.liveness import Probes
+from ..runner.recovery.liveness import Probes
 from ..runtimes.actions import Completed, Discard, Inject, Injected, InvariantBroken, Invoke, Undo
-from ..runtimes.simulated.runtime import Simulation
+from ..runtimes.node_simulator.runtime import Simulation
 
 LAST_RESPONSES_NS: Final = 10 * MILLISECOND
 """The time in which the responses of the last step reach their clients."""

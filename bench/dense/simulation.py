@@ -20,9 +20,9 @@ from ..definition.test import Test
 from ..runner.preparation import resolve
 from ..runner.prepared_run import deploy
 from ..runner.requests.read_only import reads_of
-from ..runtimes.crash import message_with_line
+from ..runtimes.crashes.crash import message_with_line
+from ..runtimes.node_simulator.runtime import Simulation
 from ..runtimes.nodes.handler_coverage import handler_coverage
-from ..runtimes.simulated.runtime import Simulation
 from .chains import ChainRequests
 from .driver import Driver
 from .steps import Walk

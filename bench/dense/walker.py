@@ -13,9 +13,9 @@ from splitbrain.nemesis.search_tuning import MIN_ELECTION_NS
 from splitbrain.support.units import MILLISECOND
 from splitbrain.systems.system import FaultModel
 
+from ..runtimes.node_simulator.runtime import Simulation
+from ..runtimes.node_simulator.simulator import HandlerFilter
 from ..runtimes.nodes.host import Host
-from ..runtimes.simulated.runtime import Simulation
-from ..runtimes.simulated.simulator import HandlerFilter
 from . import endings
 from .chains import ChainRequests
 from .driver import Driver

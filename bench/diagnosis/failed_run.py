@@ -21,7 +21,7 @@ from splitbrain.reports.traffic.execution import Execution
 from splitbrain.reports.traffic.observations import Traffic
 from splitbrain.reports.traffic.reassembly import Messages
 
-from ..checking.finished_run import FinishedRun
+from ..checking.runs.finished_run import FinishedRun
 
 
 @dataclass(frozen=True, kw_only=True)

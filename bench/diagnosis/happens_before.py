@@ -10,7 +10,7 @@ from splitbrain.nemesis.plan import Plan
 from splitbrain.reports.model.record import RunRecord
 from splitbrain.reports.trace.steps import Step
 
-from ..checking.live_check import LiveChecker
+from ..checking.runs.live_check import LiveChecker
 from ..definition.test import Test
 from ..runner.preparation import prepare
 from ..runtimes.registry import runtime_kind_for

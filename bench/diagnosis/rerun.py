@@ -6,7 +6,7 @@ For nodes that are Python objects in this process (a mode that can be *inspected
 
 For external programs:
 - `replay_programs` repeats the run exactly, and can record the source lines that ran.
-- `rerun_differences` uses that to verify that the run is deterministic (bench/replay_check.py).
+- `rerun_differences` uses that to verify that the run is deterministic (bench/pipeline/replay_check.py).
 
 Each opens a runtime, creates a `Runner`, and calls `drive`, the main loop of a run. `own_loop` hides the caller's
 asyncio loop, so that the run can start its own. A live checker stops the rerun where it stopped the original.
@@ -25,8 +25,8 @@ from splitbrain.histories.event import Event
 from splitbrain.histories.history import History
 from splitbrain.nemesis.fault import Fault
 
-from ..checking.finished_run import FinishedRun, RunnerSummary
-from ..checking.live_check import LiveChecker
+from ..checking.runs.finished_run import FinishedRun, RunnerSummary
+from ..checking.runs.live_check import LiveChecker
 from ..runner.main_loop import EventRecorder, drive, live_checker_for
 from ..runner.operation_times import narrowed
 from ..runner.prepared_run import PreparedRun

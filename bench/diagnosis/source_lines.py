@@ -17,7 +17,7 @@ from splitbrain.reports.trace.external.code.windows import windows_of
 from splitbrain.reports.trace.from_programs import Explained
 from splitbrain.reports.traffic.execution import Execution
 
-from ..checking.finished_run import FinishedRun
+from ..checking.runs.finished_run import FinishedRun
 from ..definition.catalogue import bundled
 from ..runner.prepared_run import PreparedRun
 from ..runtimes.runtime import RuntimeLog
@@ -88,8 +88,8 @@ def _record(
 def _environment_paddings(original: RuntimeLog) -> tuple[bool, ...]:
     """Return, for each replay to try, whether its clients get extra environment variables.
 
-    Only such a replay verifies the run (bench/replay_check.py). If the variables change the run, one without them
-    can still record the lines.
+    Only such a replay verifies the run (bench/pipeline/replay_check.py). If the variables change the run, one
+    without them can still record the lines.
     """
     if original.heap_dependent_client:
         return (False,)

@@ -39,10 +39,10 @@ from splitbrain.reports.trace.steps import RecordedSteps, Step
 from splitbrain.support.garbage_collection import rare_collections
 from splitbrain.support.units import MILLISECOND, SECOND
 
-from ..checking.live_check import LiveChecker
+from ..checking.runs.live_check import LiveChecker
 from ..runner.prepared_run import PreparedRun
+from ..runtimes.node_simulator.programs import Programs
 from ..runtimes.runtime import InspectedRuntime
-from ..runtimes.simulated.programs import Programs
 from .counterfactuals import Counterfactuals
 from .required_faults import OutOfTimeError, suspected_period, with_point_of_no_return, with_tested_faults
 from .rerun import replay_with_steps

@@ -12,8 +12,8 @@ from splitbrain.reports.formatting.text import encodable
 from splitbrain.reports.model.violation import violation_of
 
 from ..definition.test import Test
-from ..run import Recording, RunResult, run
-from ..runtimes.crash import message_with_line
+from ..pipeline.run import Recording, RunResult, run
+from ..runtimes.crashes.crash import message_with_line
 from ..storage.run_directory import REPORT, run_path
 from .exam import Exam
 from .solutions import system_name

@@ -21,8 +21,8 @@ from ..definition.generators import Request
 from ..definition.test import Test
 from ..runner.runner import Runner
 from ..runtimes.actions import Action, Arm, Completed, Inject, InvariantBroken, Invoke, Undo
+from ..runtimes.node_simulator.runtime import Simulation
 from ..runtimes.runtime import Runtime
-from ..runtimes.simulated.runtime import Simulation
 
 OPERATION_TIMEOUT_MS: Final = 10_000
 POLL_INTERVAL_MS: Final = 5

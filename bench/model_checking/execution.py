@@ -19,10 +19,10 @@ from splitbrain.systems.system import Monitor
 from ..definition.generators import Request
 from ..definition.moves import Move
 from ..runtimes.actions import Completed, InvariantBroken
+from ..runtimes.node_simulator.log import EventLog
+from ..runtimes.node_simulator.steering import Envelope, SteeredSimulator
 from ..runtimes.nodes.host import Host
 from ..runtimes.nodes.links import Link, NetworkProfile
-from ..runtimes.simulated.log import EventLog
-from ..runtimes.simulated.steering import Envelope, SteeredSimulator
 from .configurations import Configurations
 from .problem import LINEARIZABLE, Problem
 

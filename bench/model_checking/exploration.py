@@ -23,8 +23,8 @@ from splitbrain.support.garbage_collection import rare_collections
 from splitbrain.support.units import MILLISECOND
 from splitbrain.systems.random_streams import stream
 
+from ..runtimes.node_simulator.shared_state import SharedState
 from ..runtimes.nodes.determinism_guard import Guard
-from ..runtimes.simulated.shared_state import SharedState
 from .breadth_first import EXHAUSTED, FAILED, NATIVE, REACHED, STOPPED, BfsResult, follow_path, search
 from .execution import Execution, Step
 from .milestones import milestone

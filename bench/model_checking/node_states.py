@@ -23,8 +23,8 @@ from splitbrain.systems.storage import Disk
 
 from ..definition.moves import Move
 from ..runtimes.actions import Completed
+from ..runtimes.node_simulator.steering import FRACTIONS, Envelope
 from ..runtimes.nodes.host import Host, Part, nested_nodes
-from ..runtimes.simulated.steering import FRACTIONS, Envelope
 from .execution import perform, start_nodes
 from .fingerprints import fingerprint, pickled
 from .problem import Problem

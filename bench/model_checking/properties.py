@@ -7,7 +7,7 @@ from typing import Any, Final
 from splitbrain.checkers.models.model import Model
 from splitbrain.systems.system import Broken, Monitor
 
-from ..runtimes.simulated.monitors import copy_initial_state
+from ..runtimes.node_simulator.monitors import copy_initial_state
 from .configurations import Configurations
 from .fingerprints import fingerprint, pickled
 from .node_states import NodeStates

@@ -15,7 +15,7 @@ from typing import Final
 from splitbrain.nemesis.cluster.state import PRIMARY_ROLES
 
 from ..definition.moves import Move
-from ..runtimes.simulated.steering import Envelope
+from ..runtimes.node_simulator.steering import Envelope
 from .execution import Execution, Step
 from .problem import Bounds
 

@@ -23,7 +23,7 @@ from splitbrain.systems.node import Node
 
 from ..definition.generators import Request
 from ..definition.moves import Move
-from ..runtimes.simulated.steering import Envelope
+from ..runtimes.node_simulator.steering import Envelope
 from .execution import Step, invocation
 from .node_states import HandlerResult, NodeStates
 from .problem import Problem

@@ -22,7 +22,7 @@ from splitbrain.reports.formatting.text import printable
 from splitbrain.support.encoding import for_stdout
 from splitbrain.support.units import Duration
 
-from ..checking.check import chosen_model, operation_names
+from ..checking.files.check import chosen_model, operation_names
 from .attributes import has_attribute, optional_attribute
 from .call_log import CallLog
 from .guards import may_return_guard

@@ -15,7 +15,7 @@ from splitbrain.histories.store import save
 from splitbrain.reports.html.run_page import render_check
 from splitbrain.support import output_file
 
-from ..checking.check_history import CheckResult
+from ..checking.files.check_history import CheckResult
 from ..definition.paths import display_path
 from ..storage.file_names import HISTORY, REPORT
 from ..storage.recordings import create_recording

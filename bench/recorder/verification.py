@@ -16,9 +16,9 @@ from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
 from splitbrain.reports.formatting.labels import verdict_label
 
-from ..checking.check import check_until_counterexample, merged_verdict
-from ..checking.check_history import CheckOptions, CheckResult
-from ..checking.unchecked_responses import accepts_anything
+from ..checking.files.check import check_until_counterexample, merged_verdict
+from ..checking.files.check_history import CheckOptions, CheckResult
+from ..checking.files.unchecked_responses import accepts_anything
 from . import doubts, locks
 from .attributes import has_attribute
 from .exceptions import undeclared_exceptions

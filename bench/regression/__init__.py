@@ -1,1 +1,1 @@
-"""Runs a stored test again, and decides whether its failure is gone. Start at stored_test.py."""
+"""Writes regression tests, and decides whether a stored test's failure is gone. Start at stored_test.py."""

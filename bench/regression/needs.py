@@ -19,12 +19,12 @@ from splitbrain.histories.operation import Operation
 from splitbrain.reports.model.pass_rule import permits_pass
 from splitbrain.reports.model.run_counts import ADMIN_PREFIX, CLEAN_SHUTDOWN, RunCounts
 
-from ..checking.writes import was_served
+from ..checking.runs.writes import was_served
 from ..definition.choices import REFUSABLE_SIZES, chosen_sizes, with_workload
 from ..definition.generators import Request
 from ..definition.recorded_walk import is_reduced
 from ..definition.test import Test
-from ..run import RunResult
+from ..pipeline.run import RunResult
 from ..search.risky_settings import Run
 from ..search.sizes import with_default_sizes
 from ..shrinking.failure_hints import operations_of_requests

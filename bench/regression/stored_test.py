@@ -26,7 +26,7 @@ from ..checking.decision import Explanation, Observed, decide
 from ..definition.choices import with_choices
 from ..definition.test import Test
 from ..investigation import Investigation
-from ..run import RunResult, run
+from ..pipeline.run import RunResult, run
 from ..search.risky_settings import Run
 from ..search.strategies import controls_of
 from ..secondary_failures import may_lack_requests

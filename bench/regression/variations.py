@@ -31,7 +31,7 @@ from splitbrain.support.units import MILLISECOND
 from ..definition.choices import as_new_walks, stands_for_walks
 from ..definition.recorded_walk import is_reduced, repeats_walk
 from ..definition.test import Test
-from ..run import RunResult
+from ..pipeline.run import RunResult
 from ..runner.preparation import resolve
 from ..runner.prepared_run import deploy
 from ..runtimes.registry import runtime_kind_for

@@ -23,7 +23,7 @@ from splitbrain.reports.formatting.text import encodable
 from splitbrain.support.units import SECOND, length_of
 from splitbrain.systems.system import System
 
-from ..checking.live_check import LiveChecker
+from ..checking.runs.live_check import LiveChecker
 from ..definition.generators import (
     Generator,
     Request,
@@ -41,7 +41,7 @@ from .controllers.plan_clock import NEVER
 from .fault_phase import FaultPhase
 from .patient_clients import ExtendedTimeouts
 from .phase import Phase, PhaseName
-from .recovery import Recovery
+from .recovery.recovery import Recovery
 
 T = TypeVar("T")
 R = TypeVar("R")

@@ -16,7 +16,7 @@ from splitbrain.reports.model.record import Crash, Finding
 from ..runtimes.actions import (
     Crashed,
 )
-from ..runtimes.crash import with_time
+from ..runtimes.crashes.crash import with_time
 
 
 class IncidentLog:

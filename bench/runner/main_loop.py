@@ -11,8 +11,8 @@ from splitbrain.histories.journal import Journal, MemoryJournal
 from splitbrain.reports.model.record import Finding
 from splitbrain.systems.log_patterns import IGNORE_IN_LOG
 
-from ..checking.live_check import LiveChecker
-from ..runtimes.crash import crash_of, message_with_line, origin_of
+from ..checking.runs.live_check import LiveChecker
+from ..runtimes.crashes.crash import crash_of, message_with_line, origin_of
 from ..runtimes.file_limit import OUT_OF_FILES, out_of_files
 from ..runtimes.runtime import Runtime
 from .phase import PhaseName

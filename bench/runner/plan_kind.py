@@ -31,8 +31,8 @@ class Entry(NamedTuple):
 
 
 PLAN_KINDS: Final[dict[RunKind, Entry]] = {
-    "aimed": Entry("aim", "splitbrain.bench.runner.crash_point_plan:CrashPointPlan"),
-    "walk": Entry("walk", "splitbrain.bench.runner.churn_plan:ChurnPlan"),
+    "aimed": Entry("aim", "splitbrain.bench.runner.crash_points.plan:CrashPointPlan"),
+    "walk": Entry("walk", "splitbrain.bench.runner.churn.plan:ChurnPlan"),
     "stall": Entry("stalls", "splitbrain.bench.runner.suspension_plan:StallPlan"),
     "hot": Entry("hot_operations", "splitbrain.bench.runner.hot_key_plan:HotKeyPlan"),
 }

@@ -23,18 +23,18 @@ from splitbrain.reports.model.record import NO_PROMISE, Crash, Doubt, Finding, G
 from splitbrain.reports.model.server_record import ServerRecord
 from splitbrain.systems.system import Deployment, System
 
-from ..checking.bypassed_faults import bypass_reason
-from ..checking.caveats import caveats_of, extent_of
 from ..checking.decision import Decision, Observed, decide, least_tolerated
-from ..checking.finished_run import FinishedRun
 from ..checking.grades import CheckerError, format_guarantees, history_reasons, pass_reason
-from ..checking.inconclusive import inconclusive_reasons
-from ..checking.live_check import LiveChecker
-from ..checking.missed_faults import missed_faults
-from ..checking.observations import observed_failures
-from ..checking.run_metrics import RunMetrics
+from ..checking.runs.bypassed_faults import bypass_reason
+from ..checking.runs.caveats import caveats_of, extent_of
+from ..checking.runs.finished_run import FinishedRun
+from ..checking.runs.inconclusive import inconclusive_reasons
+from ..checking.runs.live_check import LiveChecker
+from ..checking.runs.missed_faults import missed_faults
+from ..checking.runs.observations import observed_failures
+from ..checking.runs.run_metrics import RunMetrics
+from ..checking.runs.unserved_majority import unserved_majority
 from ..checking.stages import Verdicts
-from ..checking.unserved_majority import unserved_majority
 from ..definition.test import Test
 from ..runtimes.registry import runtime_kind_for
 from .replay_command import command, parameter_rows, replay_guarantee
@@ -233,7 +233,7 @@ def _with_final_excuse(crash: Crash, observed: Observed) -> Crash:
 
 def _with_responses(record: RunRecord, run: FinishedRun, checked: Verdicts) -> RunRecord:
     """Add the raw responses of a declared store: the ambiguous one that decides, or those of the counterexample."""
-    from ..checking.responses.record import ambiguity_in_recovery, responses_in_counterexamples  # seldom needed
+    from ..checking.runs.responses.record import ambiguity_in_recovery, responses_in_counterexamples  # seldom needed
 
     for ambiguity in filter(None, (ambiguity_in_recovery(run), run.ambiguous_response)):
         if ambiguity.code == record.reason_code:

@@ -26,7 +26,7 @@ from splitbrain.reports.model.record import Finding, Liveness
 from splitbrain.systems.stores.exchange import Exchange, with_trusted_status
 from splitbrain.systems.system import System
 
-from ..checking.finished_run import RunnerSummary
+from ..checking.runs.finished_run import RunnerSummary
 from ..definition.generators import (
     Context,
     Done,
@@ -52,17 +52,17 @@ from ..runtimes.actions import (
     Undo,
     Undone,
 )
+from .churn.controller import ChurnController
 from .client_pool import ClientPool
-from .controllers.churn import ChurnController
 from .controllers.plan_clock import NEVER
 from .fault_phase import build_fault_phase
 from .incident_log import IncidentLog
 from .patient_clients import ExtendedTimeouts
 from .phase import Phase, PhaseName
-from .recovery import Recovery
+from .recovery.recovery import Recovery
+from .recovery.spare_key import with_spare_key
 from .requests.read_only import reads_of
-from .requests.spare_key import with_spare_key
-from .warm_up_error import warm_up_error
+from .startup.warm_up_error import warm_up_error
 
 
 class Runner:
@@ -120,7 +120,9 @@ class Runner:
         self._rates_bodies = test.rules.rates_bodies
         self._warm_up = None
         if system.database is not None:
-            from .warm_up_choice import warm_up  # It loads the protocols of `store()`, which Python nodes do not need.
+            from .startup.warm_up_choice import (
+                warm_up,  # It loads the protocols of `store()`, which Python nodes do not need.
+            )
 
             self._warm_up = warm_up(test, system, workload, calls, self._recovery.promised, self._exchanges)
         if self._warm_up is not None:

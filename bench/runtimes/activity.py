@@ -1,4 +1,4 @@
-"""The counters of a running simulation, which explain a slow run (bench/slow_run.py)."""
+"""The counters of a running simulation, which explain a slow run (bench/pipeline/slow_run.py)."""
 
 from collections import Counter
 from dataclasses import dataclass, field

@@ -1,4 +1,4 @@
-"""How simulated servers have used their files. bench/checking/bypassed_faults.py draws the conclusions."""
+"""How simulated servers have used their files. bench/checking/runs/bypassed_faults.py draws the conclusions."""
 
 from typing import Literal
 

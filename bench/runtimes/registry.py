@@ -15,8 +15,8 @@ from .kind import RuntimeKind
 
 # "Traced" kinds run external programs in simulated mode, and "local" runs Python nodes in real mode.
 KINDS: Final[Mapping[str, str]] = {
-    "simulated": "splitbrain.bench.runtimes.simulated.kind:KIND",  # Python nodes
-    "local": "splitbrain.bench.runtimes.local.kind:KIND",
+    "simulated": "splitbrain.bench.runtimes.node_simulator.kind:KIND",  # Python nodes
+    "local": "splitbrain.bench.runtimes.node_processes.kind:KIND",
     "databases": "splitbrain.bench.runtimes.adapters.kind:KIND",  # external servers with an adapter
     "traced databases": "splitbrain.bench.runtimes.adapters.kind:SIMULATED_KIND",
     "maelstrom": "splitbrain.bench.runtimes.maelstrom.kind:KIND",  # programs that speak Maelstrom's protocol

@@ -14,7 +14,7 @@ from splitbrain.reports.metrics.search_cost import RunKind
 from splitbrain.reports.model.reason_codes import LARGE_VALUES
 from splitbrain.support.units import SECOND
 
-from ..run import RunResult
+from ..pipeline.run import RunResult
 from .coverage_table import CoverageTable
 
 

@@ -19,7 +19,7 @@ from splitbrain.support.units import MILLISECOND, SECOND
 
 from ..definition.test import Test
 from ..dense.planning import has_plain_requests
-from ..run import RunResult
+from ..pipeline.run import RunResult
 from ..runner.preparation import resolve, selected_families
 from ..runner.prepared_run import deploy
 from .churn.planning import is_store

@@ -7,9 +7,9 @@ result are failures.
 from splitbrain.errors import ContractError, UsageError
 from splitbrain.systems.database import READS
 
-from ..run import RunResult
-from ..runner.warm_up_error import WarmUpError
-from ..runtimes.crash import CrashError
+from ..pipeline.run import RunResult
+from ..runner.startup.warm_up_error import WarmUpError
+from ..runtimes.crashes.crash import CrashError
 
 
 def refuses_to_start(error: ContractError | UsageError) -> bool:

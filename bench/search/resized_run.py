@@ -24,7 +24,7 @@ from ..checking.decision import Explanation
 from ..definition.choices import REFUSABLE_SIZES, chosen_sizes, with_random_faults, with_workload
 from ..definition.recorded_walk import is_reduced
 from ..definition.test import Test
-from ..run import RunResult
+from ..pipeline.run import RunResult
 from ..runtimes.registry import runtime_kind_for
 from .refusals import only_refuses_requests, refuses_to_start, refuses_warm_up
 from .search_run import SearchRun, Witness

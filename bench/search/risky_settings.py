@@ -38,10 +38,10 @@ from splitbrain.reports.model.record import Crash
 from splitbrain.systems.large_values import OPTION
 
 from ..checking.decision import Explanation
-from ..checking.expiry import ExpiryDeclarations
+from ..checking.runs.expiry import ExpiryDeclarations
 from ..definition.choices import options_of_user, with_random_faults, without_choices
 from ..definition.test import Test
-from ..run import RunResult
+from ..pipeline.run import RunResult
 from .refusals import only_refuses_requests
 
 Run = Callable[[Test], RunResult]

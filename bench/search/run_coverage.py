@@ -6,7 +6,7 @@ A *site* is the name of such a point. An effect has a `place` if its fault began
 from splitbrain.nemesis.injection.point_kinds import coverage_key, family_at
 from splitbrain.reports.metrics.crash_points import RunCoverage
 
-from ..run import RunResult
+from ..pipeline.run import RunResult
 
 
 def coverage_of(result: RunResult) -> RunCoverage | None:

@@ -26,7 +26,7 @@ from splitbrain.systems.stores.exchange import abbreviated
 from ..checking.decision import Explanation, Observed, decide
 from ..definition.test import Test, run_id
 from ..investigation import Investigation, NotSaved
-from ..run import RunResult, store
+from ..pipeline.run import RunResult, store
 from ..runner.replay_command import command
 from ..storage.run_directory import run_path
 from ..time_budget import OutOfTime

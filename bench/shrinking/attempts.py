@@ -19,11 +19,11 @@ from msgspec.structs import replace
 
 from splitbrain.reports.model.failure import anomaly_of, failure_of
 
-from ..checking.lost_writes import reclassify_as
+from ..checking.runs.lost_writes import reclassify_as
 from ..checking.stages import Verdicts
 from ..definition.test import Test, run_id
 from ..investigation import Investigation, expected_cost
-from ..run import RunResult
+from ..pipeline.run import RunResult
 from ..time_budget import OutOfTime
 from .checkpoint import Checkpoint
 from .deciding_requests import with_deciding_requests

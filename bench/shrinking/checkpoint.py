@@ -16,7 +16,7 @@ from splitbrain.errors import UsageError
 from splitbrain.support import output_file
 
 from ..definition.test import Test
-from ..run import RunResult
+from ..pipeline.run import RunResult
 from ..runner.preparation import provenance_of
 from ..runtimes.provenance import Provenance
 from ..storage.file_names import SHRINKING

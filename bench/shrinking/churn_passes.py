@@ -24,7 +24,7 @@ from splitbrain.nemesis.scene import MessageFault, Scene
 from splitbrain.reports.model.failure import failure_of
 
 from ..definition.test import Test
-from ..run import RunResult
+from ..pipeline.run import RunResult
 from ..runner.controllers.stepped import UNTIL_UNDONE
 from .passes import Candidates, remove_chunks
 

@@ -20,7 +20,7 @@ from splitbrain.support.units import MILLISECOND, SECOND
 from splitbrain.systems.random_streams import stream
 
 from ..investigation import Investigation
-from ..run import RunResult
+from ..pipeline.run import RunResult
 from ..runner.preparation import families, prepare
 from ..time_budget import OutOfTime
 

@@ -21,7 +21,7 @@ from splitbrain.systems.database import READS
 
 from ..definition.generators import Request
 from ..definition.test import Test
-from ..run import RunResult
+from ..pipeline.run import RunResult
 from .failure_hints import has_evidence, hints_of, operations_of_requests
 from .pinned_test import pinned_tests
 
@@ -55,7 +55,7 @@ def _as_lost_write(original: RunResult, attempt: RunResult, test: Test, culprit:
 def _as_stale_read(original: RunResult, attempt: RunResult, test: Test, culprit: Operation) -> Iterator[Test]:
     """Read the old value instead of updating it, or else overwrite it before a last read.
 
-    A write also counts as lost if the final reads miss it (bench/checking/lost_writes.py).
+    A write also counts as lost if the final reads miss it (bench/checking/runs/lost_writes.py).
     """
     key = culprit.key
     thread = next((request.thread for request in test.requests if request.at is None and request.key == key), 0)

@@ -23,7 +23,7 @@ from splitbrain.reports.model.record import Finding
 from splitbrain.systems.database import READS
 
 from ..definition.test import Test
-from ..run import RunResult
+from ..pipeline.run import RunResult
 
 
 @dataclass(frozen=True)

@@ -26,7 +26,7 @@ from splitbrain.systems.random_streams import stream
 from ..definition.catalogue import STALE_READS
 from ..definition.generators import Request
 from ..definition.test import Test
-from ..run import RunResult
+from ..pipeline.run import RunResult
 from ..runner.preparation import resolve
 
 

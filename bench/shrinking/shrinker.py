@@ -10,11 +10,11 @@ from splitbrain.reports.model.record import Size
 
 from ..definition.catalogue import caching_compose_files
 from ..investigation import Investigation
-from ..run import RunResult
+from ..pipeline.run import RunResult
 from ..runner.preparation import resolve
 from ..runner.prepared_run import deploy
+from ..runtimes.node_simulator.programs import Programs
 from ..runtimes.registry import runtime_kind_for
-from ..runtimes.simulated.programs import Programs
 from ..time_budget import OutOfTime
 from .attempts import ShrinkAttempts
 from .checkpoint import Checkpoint

@@ -22,9 +22,9 @@ from splitbrain.support.interrupts import INTERRUPTS
 
 from ..diagnosis.trace_rerun import TraceRerun
 from ..investigation import Investigation, NotSaved
-from ..run import KEEPS_FAILURE, Recording, RunResult, run, store
-from ..run_settings import Annotations
-from ..run_writer import report_of
+from ..pipeline.run import KEEPS_FAILURE, Recording, RunResult, run, store
+from ..pipeline.run_settings import Annotations
+from ..pipeline.run_writer import report_of
 from ..runner.main_loop import Progress
 from ..runner.preparation import prepare, resolve
 from ..runner.replay_command import replay_command

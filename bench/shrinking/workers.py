@@ -17,7 +17,7 @@ from splitbrain.support.interrupts import INTERRUPTS, blocked, unblocked
 
 from ..definition.test import Test
 from ..investigation import ProgressCallback
-from ..run import Progress, RunResult, run
+from ..pipeline.run import Progress, RunResult, run
 from ..runtimes.processes.workspace import die_with
 from ..time_budget import CHECK_INTERVAL_SECONDS
 

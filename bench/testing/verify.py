@@ -26,9 +26,10 @@ from ..date_fallback import with_date_fallback
 from ..definition.arguments import names
 from ..definition.test import Arguments, Test
 from ..investigation import Investigation, NotSaved
+from ..pipeline.run import Recording, RunResult, run, store
+from ..pipeline.run_settings import Annotations
+from ..regression.regression_test import failure_identifier
 from ..regression.stored_test import SEARCH_AGAIN, Assessment, StoredFailure, run_stored
-from ..run import Recording, RunResult, run, store
-from ..run_settings import Annotations
 from ..runner.main_loop import INTERRUPTED_BY_USER
 from ..runner.replay_command import replay_command
 from ..runtimes.arch.host import ARCHITECTURES, architecture_mismatch, find_architecture
@@ -36,7 +37,6 @@ from ..runtimes.provenance import LEGACY_ARCHITECTURE
 from ..runtimes.registry import runtime_kind_for
 from ..secondary_failures import secondary_failure_lines
 from ..shrinking.checkpoint import save_original
-from ..shrinking.regression_test import failure_identifier
 from ..shrinking.shrinker import shrink
 from ..storage.run_directory import REPORT, link_latest, run_path
 from ..time_budget import TimeBudget

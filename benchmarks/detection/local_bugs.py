@@ -13,7 +13,7 @@ import click
 
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.definition.test import Test
-from splitbrain.bench.run import run
+from splitbrain.bench.pipeline.run import run
 from splitbrain.support.units import SECOND
 
 DEFAULT_BUGS = (

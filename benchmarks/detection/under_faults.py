@@ -21,7 +21,7 @@ import click
 
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.definition.test import Test
-from splitbrain.bench.run import run
+from splitbrain.bench.pipeline.run import run
 from splitbrain.errors import SplitbrainError, UsageError
 from splitbrain.reports.metrics.fault_phase import SLICE_COUNT, count_by_slice, fault_activity, fault_phase_end
 from splitbrain.reports.model.record import Grade

@@ -18,7 +18,7 @@ import click
 from splitbrain import run
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.investigation import Investigation
-from splitbrain.bench.run import RunResult
+from splitbrain.bench.pipeline.run import RunResult
 from splitbrain.bench.shrinking.pass_order import FEW_REQUESTS
 from splitbrain.bench.shrinking.stored_run import StoredRunShrinker
 

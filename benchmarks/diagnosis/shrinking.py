@@ -19,8 +19,8 @@ from itertools import count, islice
 from statistics import median
 
 from splitbrain import Test, run
-from splitbrain.bench.run import RunResult
-from splitbrain.bench.shrinking.regression_test import regression_test_source
+from splitbrain.bench.pipeline.run import RunResult
+from splitbrain.bench.regression.regression_test import regression_test_source
 from splitbrain.bench.shrinking.shrinker import shrink
 
 BUGS = (

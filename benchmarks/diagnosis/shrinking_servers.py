@@ -18,7 +18,7 @@ from unittest.mock import patch
 
 from splitbrain import Budget, Test, run
 from splitbrain.bench.investigation import Investigation
-from splitbrain.bench.run import Recording, RunResult
+from splitbrain.bench.pipeline.run import Recording, RunResult
 from splitbrain.bench.runner.main_loop import Progress
 from splitbrain.bench.shrinking import workers
 from splitbrain.bench.shrinking.shrinker import shrink

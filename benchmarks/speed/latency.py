@@ -28,7 +28,7 @@ import click
 from splitbrain import Test, run
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.definition.network_names import NETWORKS
-from splitbrain.bench.runtimes.local.remote_machines import RemoteMachines
+from splitbrain.bench.runtimes.node_processes.remote_machines import RemoteMachines
 from splitbrain.bench.runtimes.processes.networks.network import Network, missing, network_of
 from splitbrain.support.units import SECOND
 

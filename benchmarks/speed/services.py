@@ -21,7 +21,7 @@ import click
 
 from splitbrain import Invocation, Site, Test, run, service
 from splitbrain.bench.runtimes.actions import Completed, Invoke
-from splitbrain.bench.runtimes.simulated import Simulation
+from splitbrain.bench.runtimes.node_simulator import Simulation
 
 PORT = 7007
 CLIENTS, REQUESTS = 5, 100

@@ -28,11 +28,11 @@ import click
 
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.definition.test import Test
-from splitbrain.bench.run import run
+from splitbrain.bench.pipeline.run import run
 from splitbrain.bench.runner.preparation import resolve
 from splitbrain.bench.runner.runner import Runner
 from splitbrain.bench.runtimes.actions import Action, Completed, Invoke
-from splitbrain.bench.runtimes.simulated import Simulation
+from splitbrain.bench.runtimes.node_simulator import Simulation
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.journal import MemoryJournal
 from splitbrain.nemesis.plan import Outline, Plan

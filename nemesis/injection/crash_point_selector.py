@@ -9,7 +9,7 @@ point (file_points.py). Its level is its number of earlier tries plus its `rank`
     > remove log.#    1      0     skip until `level` is 2
     write log.#       0      1     skip until `level` is 2
 
-bench/runner/controllers/crash_points.py raises `level` when few sites qualify, and sets `is_stalled` and `is_held`.
+bench/runner/crash_points/controller.py raises `level` when few sites qualify, and sets `is_stalled` and `is_held`.
 """
 
 from collections import Counter, defaultdict

@@ -17,7 +17,7 @@ from splitbrain.bench.cli import main
 from splitbrain.bench.cli.new import KINDS, TEMPLATES
 from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.kits.catalogue import KITS
-from splitbrain.bench.runtimes.simulated import Simulation
+from splitbrain.bench.runtimes.node_simulator import Simulation
 
 ROOT = Path(__file__).parents[2]
 GUIDES = (ROOT / "docs/how-to" / f"{name}.md" for name in ("own-server", "workloads"))

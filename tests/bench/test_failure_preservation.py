@@ -19,7 +19,7 @@ from splitbrain import Budget, Fault, Request, Test, Trigger, Validity, lineariz
 from splitbrain.bench.campaign.execution.in_process import InProcessExecutor
 from splitbrain.bench.checking.stages import check_in_stages
 from splitbrain.bench.cli.main import run as command
-from splitbrain.bench.run_analysis import RunAnalysis
+from splitbrain.bench.pipeline.run_analysis import RunAnalysis
 from splitbrain.checkers.anomaly_names import anomaly_name
 from splitbrain.reports.model.trace_summary import TraceSummary
 

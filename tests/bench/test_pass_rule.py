@@ -9,7 +9,7 @@ from splitbrain import Request, verify
 from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.bench.campaign.grouping.tally import Tally
 from splitbrain.bench.campaign.tracking.triage import Triage
-from splitbrain.bench.checking.inconclusive import RULES
+from splitbrain.bench.checking.runs.inconclusive import RULES
 from splitbrain.bench.cli.series import Series
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.exit_codes import INVALID, NOT_A_PASS, VALID

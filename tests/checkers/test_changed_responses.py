@@ -5,7 +5,7 @@ from msgspec.structs import replace
 from samples.valid_histories import ARGUMENTS, of_model, of_workload, sequential_history
 
 from splitbrain import Budget
-from splitbrain.bench.checking.check_history import CheckOptions, check_history
+from splitbrain.bench.checking.files.check_history import CheckOptions, check_history
 from splitbrain.bench.definition.catalogue import WORKLOADS, workload
 from splitbrain.checkers.models.catalogue import NAMES, named
 from splitbrain.errors import HistoryError

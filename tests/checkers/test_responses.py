@@ -7,7 +7,7 @@ import pytest
 from samples.valid_histories import sequential_history
 
 from splitbrain import Budget, check
-from splitbrain.bench.checking.check_history import CheckOptions, check_history
+from splitbrain.bench.checking.files.check_history import CheckOptions, check_history
 from splitbrain.bench.cli.main import run
 from splitbrain.checkers.models.catalogue import named
 

@@ -7,7 +7,7 @@ from tempfile import NamedTemporaryFile
 from msgspec import structs
 
 from splitbrain import Budget, History, NemesisEvent, Operation, save
-from splitbrain.bench.checking.check_history import check_history
+from splitbrain.bench.checking.files.check_history import check_history
 from splitbrain.checkers.checker import StreamedChecker
 
 BUDGET = Budget(configurations=200_000)

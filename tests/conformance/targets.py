@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from fnmatch import fnmatch
 
-from splitbrain.bench.checking.options import CheckOptions
+from splitbrain.bench.checking.files.options import CheckOptions
 from splitbrain.bench.definition.catalogue import workload
 from splitbrain.checkers import transactions as isolation
 from splitbrain.checkers.consistency import levels as consistency

@@ -1,7 +1,7 @@
 """The alternatives that `check` offers for an ambiguous history, as data."""
 
 from splitbrain import Budget, History
-from splitbrain.bench.checking.check_history import CheckOptions, check_history
+from splitbrain.bench.checking.files.check_history import CheckOptions, check_history
 
 
 def alternatives(history: History) -> dict[str, str]:

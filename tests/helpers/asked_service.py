@@ -6,7 +6,7 @@ from typing import Any
 
 from splitbrain import Fault, Invocation, System
 from splitbrain.bench.runtimes.actions import Completed, Inject, Invoke, Undo
-from splitbrain.bench.runtimes.simulated import Simulation
+from splitbrain.bench.runtimes.node_simulator import Simulation
 from splitbrain.histories.operation import Value
 from splitbrain.nemesis.family import Family
 

@@ -24,7 +24,7 @@ from splitbrain.bench.campaign.execution.pool import Pool
 from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.bench.definition.catalogue import SYSTEMS, system
 from splitbrain.bench.definition.test import Test
-from splitbrain.bench.run import RunResult, run
+from splitbrain.bench.pipeline.run import RunResult, run
 from splitbrain.errors import UsageError
 from splitbrain.support.cores import cores
 

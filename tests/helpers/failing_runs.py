@@ -9,7 +9,7 @@ from campaign import run_finding_bug
 
 from splitbrain import run
 from splitbrain.bench.definition.catalogue import SYSTEMS, system
-from splitbrain.bench.run import RunResult
+from splitbrain.bench.pipeline.run import RunResult
 from splitbrain.checkers.checker import Budget
 
 LONG = (pytest.mark.slow, pytest.mark.long)

@@ -23,8 +23,8 @@ from pathlib import Path
 from typing import Any
 
 from splitbrain import ContractError, service
+from splitbrain.bench.runtimes.node_simulator import Simulation
 from splitbrain.bench.runtimes.services.machine.machine import here
-from splitbrain.bench.runtimes.simulated import Simulation
 
 SUITES = {
     **dict.fromkeys(("streams", "protocols", "transports", "locks", "queues", "taskgroups", "timeouts", "waitfor"), ""),

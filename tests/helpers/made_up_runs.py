@@ -9,9 +9,9 @@ from typing import NamedTuple
 
 from splitbrain import Fault, History, Test, Trigger
 from splitbrain.bench.campaign.execution.in_process import InProcessExecutor
-from splitbrain.bench.checking.finished_run import FinishedRun, RunnerSummary
-from splitbrain.bench.execution import ExecutedRun, Timing
-from splitbrain.bench.run_analysis import RunAnalysis
+from splitbrain.bench.checking.runs.finished_run import FinishedRun, RunnerSummary
+from splitbrain.bench.pipeline.execution import ExecutedRun, Timing
+from splitbrain.bench.pipeline.run_analysis import RunAnalysis
 from splitbrain.bench.runner.main_loop import INTERRUPTED_BY_USER
 from splitbrain.bench.runtimes.runtime import RuntimeLog, RuntimeRecord
 from splitbrain.histories.event import Completion, Invocation
@@ -24,7 +24,7 @@ SITES = ("create new", "remove log", "rename new to data", "truncate index")
 READS = {"valid": 2, "lost write": None, "value nobody wrote": 99, "crash": 2, "hang": 2, "crash and lost write": None}
 """For each outcome, the answer to the last reads."""
 FAMILIES = {"idle": "idle", "restart": "kill", "blackout": "power", "oversleep": "kill"}
-RUN = import_module("splitbrain.bench.run")
+RUN = import_module("splitbrain.bench.pipeline.run")
 
 
 class Made(NamedTuple):

@@ -32,5 +32,5 @@ def get_code(loader: SourceFileLoader, name: str, unchanged=SourceFileLoader.get
 if __name__ == "__main__":
     SourceFileLoader.get_code = get_code
     code = pytest.main(["--assert=plain", *sys.argv[1:]])  # Otherwise pytest's own loader would import Splitbrain.
-    assert "KEEPS THE FAILURE" in sys.modules["splitbrain.bench.run"].KEEPS_FAILURE
+    assert "KEEPS THE FAILURE" in sys.modules["splitbrain.bench.pipeline.run"].KEEPS_FAILURE
     sys.exit(code)

@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from splitbrain.bench.runtimes.actions import Inject, Invoke, RuntimeEvent
-from splitbrain.bench.runtimes.simulated import NetworkProfile, Simulation
+from splitbrain.bench.runtimes.node_simulator import NetworkProfile, Simulation
 from splitbrain.histories.event import Invocation
 from splitbrain.nemesis.fault import Fault, Trigger
 from splitbrain.systems.node import ClientNode, Context, Message, Node

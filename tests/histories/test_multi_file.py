@@ -78,7 +78,7 @@ def test_interrupt_before_the_first_verdict_does_not_pass(tmp_path: Path, monkey
     def interrupt(*_: object) -> None:
         raise KeyboardInterrupt
 
-    monkeypatch.setattr("splitbrain.bench.checking.joined_files.likely_parts", interrupt)
+    monkeypatch.setattr("splitbrain.bench.checking.files.joined_files.likely_parts", interrupt)
     with pytest.raises(KeyboardInterrupt):
         check_paths(write(tmp_path, 5))
 

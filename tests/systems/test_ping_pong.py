@@ -3,7 +3,7 @@
 import pytest
 from seed_search import failing, is_inconclusive, seeds
 
-from splitbrain.bench.run import run
+from splitbrain.bench.pipeline.run import run
 from splitbrain.systems.ping_pong import system
 
 

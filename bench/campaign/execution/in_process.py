@@ -4,7 +4,7 @@ from collections.abc import Callable, Sequence
 
 from splitbrain.errors import SplitbrainError
 
-from ...run import Progress, RunResult
+from ...pipeline.run import Progress, RunResult
 from .job import Job, internal_error_row, row_without_result, run_job
 from .row import NOT_STARTED, ResultRow
 

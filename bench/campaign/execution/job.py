@@ -32,18 +32,18 @@ from splitbrain.reports.model.record import Crash
 from splitbrain.support.processor_time import processor_time
 from splitbrain.support.tracebacks import line_of
 
-from ...checking.inconclusive import TRY_OTHER_SEEDS
+from ...checking.runs.inconclusive import TRY_OTHER_SEEDS
 from ...definition.catalogue import caching_compose_files
 from ...definition.choices import with_choices
 from ...definition.input_files import input_hashes
 from ...definition.recorded_walk import repeats_walk
 from ...definition.test import Test
 from ...investigation import Investigation
+from ...pipeline.run import Progress, Recording, RunResult, run, store
+from ...pipeline.run_settings import Annotations
 from ...regression.stored_test import run_controlled
-from ...run import Progress, Recording, RunResult, run, store
-from ...run_settings import Annotations
 from ...runner.replay_command import command, replay_command
-from ...runtimes.crash import message_with_line, origin_of
+from ...runtimes.crashes.crash import message_with_line, origin_of
 from ...runtimes.registry import runtime_kind_for
 from ...search.cost_accounting import work_of
 from ...search.knob_choice import with_knobs, without_knobs

@@ -27,7 +27,7 @@ from splitbrain.support.interrupts import INTERRUPTS, blocked
 from splitbrain.support.module_path import PYTHON, child_variables
 from splitbrain.support.units import SECOND
 
-from ...runtimes.crash import describe_exit_code, error_or_tail_of
+from ...runtimes.crashes.crash import describe_exit_code, error_or_tail_of
 from ...runtimes.processes.workspace import clean, cpu_seconds_of
 from .forked import ForkedWorker
 from .job import Job, row_without_result

@@ -18,8 +18,8 @@ from splitbrain.reports.events.files import as_json
 from splitbrain.support.garbage_collection import SIMULATION_GC_THRESHOLD
 from splitbrain.support.interrupts import blocked, unblocked
 
+from ...pipeline.slow_run import explaining_slow_run
 from ...runtimes.processes.workspace import die_with
-from ...slow_run import explaining_slow_run
 from .job import Job, internal_error_row, row_without_result, run_job
 from .row import INTERRUPTED, NOT_STARTED, ResultRow
 

@@ -20,10 +20,10 @@ from splitbrain.errors import ContractError
 from splitbrain.histories.event import Invocation, SlowInvocation
 from splitbrain.systems.storage import Disk
 
+from ...runtimes.node_simulator.changes import snapshot_of
 from ...runtimes.nodes.determinism_guard import Guard
 from ...runtimes.nodes.host import SEND, SET_TIMER, Host
 from ...runtimes.nodes.links import Link
-from ...runtimes.simulated.changes import snapshot_of
 from ..sources import node_class
 from . import confinement, wire
 from .packing import Packer, class_of, signature_of

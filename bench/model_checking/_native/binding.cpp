@@ -1,6 +1,6 @@
 // Binds the search to a Space (../space.py). State space queries to Python are memoized.
 // A `Ref` owns a Python reference. It throws `PythonError` if the call that should have returned one has failed.
-#include "../../runtimes/simulated/_native/objects.hpp"
+#include "../../runtimes/node_simulator/_native/objects.hpp"
 
 #include <new>
 

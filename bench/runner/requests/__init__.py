@@ -1,1 +1,1 @@
-"""Request generators for each phase of a run and each search strategy."""
+"""Request generators for the fault phase."""

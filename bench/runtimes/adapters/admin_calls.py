@@ -23,8 +23,8 @@ from splitbrain.support.units import SECOND
 from splitbrain.systems.admin import operations_of
 from splitbrain.systems.database import Refused, Unknown
 
+from ..crashes.traceback_lines import traceback_lines
 from ..file_limit import out_of_files
-from ..traceback_lines import traceback_lines
 from .admin_step import run_step
 from .backend import Backend
 from .server import POLL_INTERVAL_SECONDS, Server

@@ -11,7 +11,7 @@ from splitbrain.errors import UsageError
 from splitbrain.support.tracebacks import is_programming_error
 from splitbrain.systems.database import Adapter, Site
 
-from ..crash import describe_exception
+from ..crashes.crash import describe_exception
 from ..file_limit import out_of_files
 from ..processes.clients.launcher import Caller
 from .admin_step import run_after_start

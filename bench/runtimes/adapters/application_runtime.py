@@ -30,7 +30,7 @@ from splitbrain.systems.database import Check
 from splitbrain.systems.running.names import is_compose_file
 
 from ..actions import Action, Completed, Invoke, RuntimeEvent
-from ..crash import CrashError, origin_of
+from ..crashes.crash import CrashError, origin_of
 from ..kind import RuntimeConfig
 from ..runtime import RuntimeRecord
 from ..tracer.interceptor import Interceptor

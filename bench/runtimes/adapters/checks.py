@@ -10,7 +10,7 @@ from splitbrain.reports.model.record import Finding
 from splitbrain.support.units import SECOND, seconds_of
 from splitbrain.systems.database import Check, Refused, Site, Unknown
 
-from ..crash import describe_exception
+from ..crashes.crash import describe_exception
 from ..nodes.clock import RunClock
 from ..processes.clients.launcher import Caller
 from . import adapter_calls

@@ -10,7 +10,7 @@ from splitbrain.nemesis.injection.injector import FaultInjector
 from splitbrain.reports.model.origin import CRASH, ROUTINE, SHELL_SIGNAL_OFFSET, SHUTDOWN, Origin, may_excuse
 
 from ..actions import Crashed, HostLost, RuntimeEventQueue
-from ..crash import CrashError, describe_exit_code, has_failed_in_solution, origin_of_exit
+from ..crashes.crash import CrashError, describe_exit_code, has_failed_in_solution, origin_of_exit
 from .backend import Backend
 from .diagnostics import ServerDiagnostics
 from .fault_primitives import DatabaseSupervisor

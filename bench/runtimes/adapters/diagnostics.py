@@ -7,7 +7,7 @@ from splitbrain.errors import ContractError, UsageError
 from splitbrain.systems.database import Adapter
 from splitbrain.systems.groups import defines, is_declared_store
 
-from ..crash import describe_exit_code, error_in
+from ..crashes.crash import describe_exit_code, error_in
 from .backend import Backend
 from .log_summary import log_summary
 from .server import Server

@@ -9,7 +9,7 @@ from splitbrain.reports.model.record import Finding
 from splitbrain.support.units import SECOND
 from splitbrain.systems.database import Check, Site
 
-from ..crash import describe_exception
+from ..crashes.crash import describe_exception
 from . import adapter_calls
 from .backend import Backend
 from .checks import CheckResults, run_checks

@@ -2,7 +2,7 @@
 
 from splitbrain.reports.formatting.crash_text import quoted_log
 
-from ..crash import error_and_tail_lines
+from ..crashes.crash import error_and_tail_lines
 from .server import Server
 
 

@@ -18,7 +18,7 @@ from typing import Final
 from splitbrain.support.units import SECOND
 from splitbrain.systems.database import Adapter, Refused, Site, Unknown
 
-from ..crash import describe_exit_code
+from ..crashes.crash import describe_exit_code
 from ..nodes.clock import RunClock
 from ..processes.clients.launcher import Caller
 from . import adapter_calls

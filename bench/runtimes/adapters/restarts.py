@@ -10,7 +10,7 @@ from typing import Final
 
 from splitbrain.support.units import MILLISECOND, SECOND
 
-from ..crash import describe_exit_code
+from ..crashes.crash import describe_exit_code
 from ..nodes.clock import RunClock
 from .server import Server
 

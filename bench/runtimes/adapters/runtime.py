@@ -50,7 +50,7 @@ from ..actions import (
 from ..activity import Activity
 from ..assertions.collector import Collector
 from ..base import BaseRuntime
-from ..crash import CrashError, origin_of
+from ..crashes.crash import CrashError, origin_of
 from ..kind import RuntimeConfig
 from ..processes.clients.client import Client, PersistentClient
 from ..processes.facts import settings_and_limits
@@ -408,7 +408,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         test = self._backend.config.test
         if test.requests or self._crashes.has_crashed or bundled(test.system) or defines(self._database, "checks"):
             return ()
-        # bench/checking/replica_reads.py covers a workload that must read every server.
+        # bench/checking/runs/replica_reads.py covers a workload that must read every server.
         unread_warning = "" if self._reads_own_server or has_process_client(self._database) else self._served.warning
         return self._backend.silent_servers_warning(), unread_warning
 

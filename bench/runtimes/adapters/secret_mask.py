@@ -24,7 +24,7 @@ from splitbrain.systems.stores.values import STORED_VALUE
 from ...definition.secret_files import is_data
 from ...definition.user_files import is_in_project
 from ..actions import Completed, RuntimeEvent
-from ..crash import CrashError
+from ..crashes.crash import CrashError
 from ..runtime import RuntimeRecord
 
 T = TypeVar("T")

@@ -13,7 +13,7 @@ from splitbrain.nemesis.family import Family
 from splitbrain.reports.formatting.text import duration
 from splitbrain.support.units import MILLISECOND
 
-from ..crash import describe_exit_code
+from ..crashes.crash import describe_exit_code
 from .server import Server
 
 POLL_INTERVAL_NS: Final = 50 * MILLISECOND

@@ -12,7 +12,7 @@ from splitbrain.systems.database import Adapter, Site
 from splitbrain.systems.groups import defines, reports_roles
 from splitbrain.systems.set_up_secrets import Secrets
 
-from ..crash import CrashError
+from ..crashes.crash import CrashError
 from ..processes.clients.launcher import GRACE_SECONDS
 from . import adapter_calls, after_start
 from .adapter_errors import calling

@@ -8,8 +8,8 @@ from splitbrain.nemesis.injection.injector import FaultInjector
 from splitbrain.systems.log_patterns import LogPatterns, patterns_in_options
 
 from ...definition.catalogue import bundled
+from ..crashes.watcher import LogWatcher
 from ..kind import RuntimeConfig
-from ..logs.watcher import LogWatcher
 from .backend import Backend
 from .server import Server
 

@@ -12,7 +12,7 @@ import msgspec
 from splitbrain.reports.model.origin import CRASH, Origin
 from splitbrain.systems.node import Node as Contract
 
-from ..crash import CrashError
+from ..crashes.crash import CrashError
 from .requests import Body
 
 MAX_QUOTED_CHARS: Final = 100

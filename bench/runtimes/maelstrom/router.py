@@ -26,7 +26,7 @@ from splitbrain.nemesis.injection.packet_count import PacketCount
 
 from ..actions import Crashed, PacketArrived, RuntimeEventQueue
 from ..activity import Activity
-from ..crash import CrashError, describe_exit_code, error_or_tail_of, origin_of_exit
+from ..crashes.crash import CrashError, describe_exit_code, error_or_tail_of, origin_of_exit
 from ..nodes.links import Link, Parcel, log_uniform, pick
 from .clients import Client, ResponseTracker, clients_of
 from .flood import FloodLimit

@@ -21,9 +21,9 @@ from ..actions import Crashed, Healed, RuntimeEvent, RuntimeEventQueue
 from ..activity import Activity
 from ..assertions.collector import Collector
 from ..base import BaseRuntime
-from ..crash import error_or_tail_of
+from ..crashes.crash import error_or_tail_of
+from ..crashes.watcher import LogWatcher
 from ..kind import RuntimeConfig
-from ..logs.watcher import LogWatcher
 from ..processes.workspace import Workspace, clean
 from ..runtime import RuntimeLog, RuntimeRecord
 from .clients import ResponseTracker

@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from splitbrain.support.units import SECOND
 
-from ..crash import error_in
+from ..crashes.crash import error_in
 
 MIN_IGNORED_REQUESTS: Final = 2
 """A node counts as unresponsive after this many requests without a response."""

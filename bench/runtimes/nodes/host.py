@@ -34,7 +34,7 @@ from splitbrain.systems.node import Context, Message, Node
 from splitbrain.systems.random_streams import stream
 from splitbrain.systems.storage import Disk, NodeStorage
 
-from ..crash import CrashError
+from ..crashes.crash import CrashError
 from .clock import Clock, FaultyClock
 from .determinism_guard import check_code
 from .links import Link

@@ -23,7 +23,7 @@ from typing import Any, Final
 from splitbrain.reports.model.origin import CRASH, Origin
 from splitbrain.support.units import SECOND
 
-from ..crash import CrashError, origin_of
+from ..crashes.crash import CrashError, origin_of
 from .loop import forget_loops, terminate_tasks
 from .machine.machine import INITIAL_UPTIME_NS, Machine, PowerCut, here
 from .machine.unsupported import line_of

@@ -4,7 +4,7 @@ import re
 from pathlib import Path
 from typing import Final
 
-from ..crash import error_and_tail_of
+from ..crashes.crash import error_and_tail_of
 
 _ERROR_PATTERNS: Final = (
     (

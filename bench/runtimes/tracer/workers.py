@@ -18,7 +18,7 @@ from typing import Any, Final, TypeVar
 from splitbrain.errors import BenchError
 from splitbrain.support.module_path import PYTHON, child_variables
 
-from ..crash import tail_of
+from ..crashes.crash import tail_of
 from ..processes.clients import worker
 from ..processes.clients.mailbox import Mailbox
 from ..processes.clients.pipe import HEADER, MessagePipe, take_message

@@ -6,7 +6,7 @@ from splitbrain.nemesis import search_tuning
 from splitbrain.nemesis.plan import Plan
 
 from ...investigation import Investigation
-from ...run import RunResult
+from ...pipeline.run import RunResult
 from ...shrinking.churn_passes import shorter_churn_tests
 
 

@@ -9,7 +9,7 @@ from splitbrain.reports.metrics.search_cost import SearchCost
 from splitbrain.reports.model.failure import failure_of
 from splitbrain.reports.model.pass_rule import permits_pass
 
-from ...run import RunResult
+from ...pipeline.run import RunResult
 from ...shrinking.churn_passes import completed_scene_count
 from ..resized_run import ResizedRun
 from ..search_run import MAX_QUOTED_CHARS

@@ -21,7 +21,7 @@ from splitbrain.nemesis.plan import Move
 from splitbrain.reports.model.failure import failure_of
 
 from ...investigation import Investigation
-from ...run import RunResult
+from ...pipeline.run import RunResult
 from ...runner.replay_command import command
 from ...runner.run_record import with_location
 from ..risky_settings import SKIPPED_TIME, aim_of, faults_before_failure, with_aim

@@ -15,7 +15,7 @@ from splitbrain.reports.model.pass_rule import permits_pass
 from ...checking.decision import Explanation
 from ...definition.choices import with_choices
 from ...definition.test import Test
-from ...run import RunResult
+from ...pipeline.run import RunResult
 from ..refusals import refuses_to_start, refuses_warm_up
 from ..risky_settings import LARGE_VALUES, RISKS, SKIPPED_TIME, Risk, aim_of, assess_risk, with_skip_counted
 from ..search_run import SearchRun, Witness

@@ -31,7 +31,7 @@ from splitbrain.reports.model.failure import Failure, failure_of
 
 from ...definition.test import Test
 from ...investigation import Investigation
-from ...run import RunResult
+from ...pipeline.run import RunResult
 from ...runner.replay_command import command
 from ...runner.run_record import with_location
 from .planning import with_stalls

@@ -9,7 +9,7 @@ from splitbrain.reports.formatting.text import truncate_text
 from splitbrain.reports.model.failure import failure_of
 
 from ...definition.test import Test
-from ...run import RunResult
+from ...pipeline.run import RunResult
 from ...runner.preparation import plan_of
 from ..churn.run import has_tested_little
 from ..search_run import MAX_QUOTED_CHARS, SearchRun

@@ -14,7 +14,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
-from splitbrain.bench.checking.check_history import CheckOptions, check_history
+from splitbrain.bench.checking.files.check_history import CheckOptions, check_history
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability import linearizable
 from splitbrain.checkers.linearizability.engines import kernel

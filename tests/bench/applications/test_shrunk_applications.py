@@ -9,7 +9,7 @@ from compose_files import write
 from traced import needs_tracer
 
 from splitbrain import Fault, Request, run
-from splitbrain.bench.shrinking.regression_test import regression_test_source
+from splitbrain.bench.regression.regression_test import regression_test_source
 from splitbrain.bench.shrinking.shrinker import shrink
 from splitbrain.reports.model.failure import cause
 

@@ -10,7 +10,7 @@ from samples.handmade import MS, Step, build, record
 
 from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.bench.campaign.grouping.tally import Tally
-from splitbrain.bench.checking.lost_writes import reclassify_by_final_reads, reclassify_for_single_server
+from splitbrain.bench.checking.runs.lost_writes import reclassify_by_final_reads, reclassify_for_single_server
 from splitbrain.bench.checking.stages import Verdicts
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability.checker import linearizable

@@ -4,7 +4,7 @@ import pytest
 
 from splitbrain.bench.checking.decision import Observed, decide
 from splitbrain.bench.checking.grades import failure_sentences, grade_of, history_reasons
-from splitbrain.bench.checking.inconclusive import ineffective_faults_reason
+from splitbrain.bench.checking.runs.inconclusive import ineffective_faults_reason
 from splitbrain.bench.exit_codes import exit_code_for, worst
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.event import Completion, Event, Invocation

@@ -8,7 +8,7 @@ import pytest
 from stored_plans import stored
 
 from splitbrain.bench.cli import main
-from splitbrain.bench.run import run
+from splitbrain.bench.pipeline.run import run
 
 STALE = """{"format":"splitbrain","version":1}
 {"type":"invoke","operation":0,"process":0,"f":"write","key":"x","input":1,"time":1}

@@ -774,7 +774,7 @@ def test_the_demo_fails_loudly_if_the_bug_is_not_found(monkeypatch: pytest.Monke
 @pytest.mark.slow
 def test_the_process_of_a_server_loads_only_what_servers_need() -> None:
     """Every kill starts one anew."""
-    code = "import sys, splitbrain.bench.runtimes.local.server; print({'jinja2', 'click'} & set(sys.modules))"
+    code = "import sys, splitbrain.bench.runtimes.node_processes.server; print({'jinja2', 'click'} & set(sys.modules))"
     assert subprocess.run([sys.executable, "-c", code], capture_output=True, text=True).stdout == "set()\n"
 
 

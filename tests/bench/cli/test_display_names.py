@@ -5,7 +5,7 @@ from seed_search import first, seeds
 
 from splitbrain import run
 from splitbrain.bench.cli import main
-from splitbrain.bench.shrinking.regression_test import regression_test_source
+from splitbrain.bench.regression.regression_test import regression_test_source
 from splitbrain.reports.formatting.labels import display_facts
 from splitbrain.reports.model.failure import failures_of
 

@@ -63,7 +63,7 @@ def test_exact_replay_is_promised_only_without_hash_randomization(monkeypatch: p
 
 
 def test_the_handler_that_a_simulation_waits_for_is_found() -> None:
-    simulator, service = _caller("bench.runtimes.simulated.loop"), _caller("bench.runtimes.services.nodes")
+    simulator, service = _caller("bench.runtimes.node_simulator.loop"), _caller("bench.runtimes.services.nodes")
     seen: list[types.FrameType] = []
 
     def handler() -> None:

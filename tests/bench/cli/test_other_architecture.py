@@ -17,9 +17,9 @@ from splitbrain.bench.applications.service import service_of
 from splitbrain.bench.campaign.execution.code_version import changes
 from splitbrain.bench.campaign.execution.inventory import Inventory, mismatches
 from splitbrain.bench.exit_codes import BAD_INPUT
+from splitbrain.bench.regression.regression_test import regression_test_source
 from splitbrain.bench.runtimes.arch.host import ARCHITECTURES, host_architecture_name
 from splitbrain.bench.runtimes.provenance import host_changes
-from splitbrain.bench.shrinking.regression_test import regression_test_source
 from splitbrain.bench.storage.run_directory import read_recorded
 
 RELEASED = Path(__file__).parents[2] / "released"

@@ -12,8 +12,8 @@ from splitbrain import Request, Test, save
 from splitbrain.bench.cli import replay_outcome
 from splitbrain.bench.cli.recorded_runs import needs_controls
 from splitbrain.bench.cli.replay_outcome import Replay, outcome_lines, stored_failure
+from splitbrain.bench.pipeline.run_writer import results_of
 from splitbrain.bench.regression.stored_test import Assessment
-from splitbrain.bench.run_writer import results_of
 from splitbrain.bench.runner.preparation import provenance_of
 from splitbrain.bench.storage.file_names import HISTORY
 from splitbrain.bench.storage.run_directory import Results, read_results

@@ -34,6 +34,7 @@ UNUSED_BY_BOTH = {
     "bench.campaign",
     "bench.search",
     "bench.shrinking",
+    "bench.regression",
     "checkers.consistency.grading",
     "checkers.linearizability.counterexample.confirm",
     "checkers.porcupine",
@@ -53,7 +54,7 @@ UNUSED_BY_CHECK = UNUSED_BY_BOTH | {
 }
 UNUSED_BY_RUN = UNUSED_BY_BOTH | {
     *("logging", "tomllib", "xml"),
-    "bench.checking.responses",
+    "bench.checking.runs.responses",
     "bench.cli.explain",
     "bench.dense",
     "bench.runtimes.adapters",

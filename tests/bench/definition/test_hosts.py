@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from splitbrain.bench.definition.hosts import Host, Remote, parse_host, read_hosts
 from splitbrain.bench.definition.test import Test, run_id
-from splitbrain.bench.run import run
+from splitbrain.bench.pipeline.run import run
 from splitbrain.bench.runner.replay_command import command
 from splitbrain.errors import UsageError
 

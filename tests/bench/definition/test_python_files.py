@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from splitbrain import Test, UsageError
-from splitbrain.bench.checking.checker_choice import model_named
+from splitbrain.bench.checking.files.checker_choice import model_named
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.definition.paths import rebase_name
 from splitbrain.bench.definition.python_files import locate

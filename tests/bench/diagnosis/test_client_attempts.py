@@ -10,7 +10,7 @@ from samples.made_runs import RunBuilder
 from traced import needs_tracer
 
 import splitbrain
-from splitbrain.bench.checking.responses.record import responses_in_counterexamples
+from splitbrain.bench.checking.runs.responses.record import responses_in_counterexamples
 from splitbrain.reports.model.server_record import LogLine
 from splitbrain.reports.traffic.transfer import Disconnect
 from splitbrain.systems.stores.exchange import Exchange

@@ -13,7 +13,7 @@ from traced import needs_tracer
 
 import splitbrain
 from splitbrain.bench.diagnosis.failed_run import FailedRun
-from splitbrain.bench.run import Recording
+from splitbrain.bench.pipeline.run import Recording
 from splitbrain.nemesis.fault import FaultLocation
 from splitbrain.nemesis.loss import Loss
 from splitbrain.reports.metrics.churn import QuorumChange

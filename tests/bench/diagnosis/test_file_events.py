@@ -4,7 +4,7 @@ import pytest
 from traces import comment_at, selected, trace_of, traced_run
 
 from splitbrain import ContractError, Fault, Request, Test, run
-from splitbrain.bench.runtimes.simulated.file_history import FileHistory
+from splitbrain.bench.runtimes.node_simulator.file_history import FileHistory
 from splitbrain.reports.events.schema import IMPORTANT
 from splitbrain.reports.events.state import state_after
 from splitbrain.systems.file_log import FileLog

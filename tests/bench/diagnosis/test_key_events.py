@@ -16,8 +16,8 @@ from splitbrain.bench.investigation import Investigation
 from splitbrain.bench.model_checking.exploration import Strategy, explore
 from splitbrain.bench.model_checking.problem import Problem
 from splitbrain.bench.model_checking.traces import as_test
-from splitbrain.bench.run import Recording
-from splitbrain.bench.run_settings import Annotations
+from splitbrain.bench.pipeline.run import Recording
+from splitbrain.bench.pipeline.run_settings import Annotations
 from splitbrain.bench.shrinking.stored_run import shrink_and_save
 from splitbrain.bench.time_budget import TimeBudget
 from splitbrain.checkers.verdict import Validity, Verdict

@@ -11,10 +11,10 @@ from traces import trace_of, traced_run
 from splitbrain import run
 from splitbrain.bench.definition.catalogue import SYSTEMS, system
 from splitbrain.bench.diagnosis import trace_rerun
-from splitbrain.bench.run import Recording
-from splitbrain.bench.run_settings import Annotations
-from splitbrain.bench.runtimes.simulated.file_history import FileHistory
-from splitbrain.bench.runtimes.simulated.observer import ObservedSimulator
+from splitbrain.bench.pipeline.run import Recording
+from splitbrain.bench.pipeline.run_settings import Annotations
+from splitbrain.bench.runtimes.node_simulator.file_history import FileHistory
+from splitbrain.bench.runtimes.node_simulator.observer import ObservedSimulator
 from splitbrain.reports.events.state import states
 from splitbrain.reports.events.values import encode
 

@@ -16,8 +16,8 @@ from splitbrain.bench.campaign.execution.loop import run_jobs
 from splitbrain.bench.campaign.execution.pool import Pool
 from splitbrain.bench.cli.demo import DEMO
 from splitbrain.bench.cli.main import run as command
+from splitbrain.bench.regression.regression_test import regression_test_source
 from splitbrain.bench.runner.preparation import plan_of
-from splitbrain.bench.shrinking.regression_test import regression_test_source
 from splitbrain.bench.storage.run_directory import read_plan, read_record
 from splitbrain.nemesis.planning.scenarios import MAX_DENSE_NS
 from splitbrain.support.units import MILLISECOND

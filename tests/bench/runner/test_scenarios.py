@@ -10,9 +10,9 @@ from stored_plans import stored
 
 from splitbrain import Fault, Request, Test, Tolerance, Trigger, UsageError, run
 from splitbrain.bench.definition.generators import Context, Each, Update, Wait
-from splitbrain.bench.run import Recording
-from splitbrain.bench.runner.liveness import Probes
+from splitbrain.bench.pipeline.run import Recording
 from splitbrain.bench.runner.preparation import plan_of
+from splitbrain.bench.runner.recovery.liveness import Probes
 from splitbrain.bench.runner.requests.scenario import Rounds
 from splitbrain.bench.shrinking.pinned_test import pinned_tests
 from splitbrain.bench.storage.run_directory import read_plan

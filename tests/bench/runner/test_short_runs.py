@@ -7,7 +7,7 @@ import pytest
 
 from splitbrain import Test, run
 from splitbrain.bench.cli import main
-from splitbrain.bench.run import Progress, RunResult
+from splitbrain.bench.pipeline.run import Progress, RunResult
 from splitbrain.support.units import SECOND
 
 LONG = {"seed": 1, "operations": 1000, "time": 1000 * SECOND}

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from splitbrain import Fault, Test, run, service
-from splitbrain.bench.run import Progress
+from splitbrain.bench.pipeline.run import Progress
 from splitbrain.bench.runtimes.processes.workspace import PROCESS_LIST_FILE
 from splitbrain.errors import BenchError, RunDirectoryError
 from splitbrain.support.units import SECOND

@@ -10,9 +10,9 @@ from traced import needs_tracer
 from splitbrain import Outline, Plan, Scene, Test, UsageError, run
 from splitbrain.bench.campaign.execution.job import Job, run_job
 from splitbrain.bench.cli.main import run as command
+from splitbrain.bench.regression.regression_test import regression_test_source
 from splitbrain.bench.search.churn.planning import with_churn_plan
 from splitbrain.bench.shrinking.pinned_test import pinned_tests
-from splitbrain.bench.shrinking.regression_test import regression_test_source
 from splitbrain.nemesis.injection.packet_count import PacketCount
 from splitbrain.nemesis.search_tuning import REACTION_TIME_NS
 from splitbrain.reports.metrics.search_cost import SearchCost

@@ -7,8 +7,8 @@ from made_up_results import UNSERVED, failing, result_of
 from msgspec.structs import replace
 
 from splitbrain import ContractError, Test, UsageError
-from splitbrain.bench.runner.warm_up_error import WarmUpError
-from splitbrain.bench.runtimes.crash import CrashError
+from splitbrain.bench.runner.startup.warm_up_error import WarmUpError
+from splitbrain.bench.runtimes.crashes.crash import CrashError
 from splitbrain.bench.search.refusals import only_refuses_requests, refuses_to_start, refuses_warm_up
 from splitbrain.bench.search.risky_settings import LARGE_VALUES, assess_risk
 from splitbrain.nemesis.fault import Effect

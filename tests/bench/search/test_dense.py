@@ -15,9 +15,9 @@ from splitbrain.bench.campaign.execution.job import Job, run_job
 from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.bench.dense.planning import walks_of
 from splitbrain.bench.dense.simulation import Symptom, simulate
+from splitbrain.bench.regression.regression_test import regression_test_source
 from splitbrain.bench.search.coverage_table import CoverageTable
 from splitbrain.bench.search.scheduler import Scheduler, kinds_of
-from splitbrain.bench.shrinking.regression_test import regression_test_source
 from splitbrain.bench.shrinking.shrinker import shrink
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.search_cost import SearchCost

@@ -8,10 +8,10 @@ from msgspec.structs import replace
 from splitbrain import Outline, Plan, Scene, Test, run
 from splitbrain.bench.campaign.execution.job import Job, run_job
 from splitbrain.bench.cli.main import run as command
+from splitbrain.bench.regression.regression_test import regression_test_source
 from splitbrain.bench.search.churn.planning import with_churn_plan
 from splitbrain.bench.search.coverage_table import CoverageTable
 from splitbrain.bench.search.scheduler import Scheduler, kinds_of
-from splitbrain.bench.shrinking.regression_test import regression_test_source
 from splitbrain.bench.shrinking.shrinker import shrink
 from splitbrain.bench.storage.run_directory import read_record
 from splitbrain.nemesis.injection.packet_count import PacketCount

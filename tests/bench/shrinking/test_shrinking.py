@@ -15,9 +15,10 @@ from splitbrain import Fault, Request, Test, Trigger, check, load, run
 from splitbrain.bench.cli import main
 from splitbrain.bench.cli.shrink import _progress
 from splitbrain.bench.exit_codes import BAD_INPUT
-from splitbrain.bench.run import Recording, RunResult
-from splitbrain.bench.run_settings import Annotations
-from splitbrain.bench.shrinking.code_format import Bracketed, folded
+from splitbrain.bench.pipeline.run import Recording, RunResult
+from splitbrain.bench.pipeline.run_settings import Annotations
+from splitbrain.bench.regression.code_format import Bracketed, folded
+from splitbrain.bench.regression.regression_test import regression_test_source
 from splitbrain.bench.shrinking.failure_hints import hints_of
 from splitbrain.bench.shrinking.guided_passes import each_timed_fault
 from splitbrain.bench.shrinking.passes import (
@@ -29,7 +30,6 @@ from splitbrain.bench.shrinking.passes import (
     shorter_waits,
     simpler_values,
 )
-from splitbrain.bench.shrinking.regression_test import regression_test_source
 from splitbrain.bench.shrinking.shrinker import shrink
 from splitbrain.reports.model.failure import cause, failure_of
 from splitbrain.support.units import MILLISECOND

@@ -5,11 +5,11 @@ from seed_search import first, seeds
 
 from splitbrain import Fault, Request, Test, run
 from splitbrain.bench.investigation import Investigation
+from splitbrain.bench.regression.regression_test import regression_test_source
 from splitbrain.bench.shrinking import shrinker
 from splitbrain.bench.shrinking.attempts import ShrinkAttempts
 from splitbrain.bench.shrinking.checkpoint import Checkpoint
 from splitbrain.bench.shrinking.pinned_test import as_schedule
-from splitbrain.bench.shrinking.regression_test import regression_test_source
 from splitbrain.bench.shrinking.shrinker import shrink
 from splitbrain.bench.shrinking.workers import Workers
 from splitbrain.checkers.models.stale_or_lost import LOST, UNDECIDED

@@ -8,7 +8,7 @@ import pytest
 
 from splitbrain.bench.cli import main
 from splitbrain.bench.definition.test import Test
-from splitbrain.bench.run import run
+from splitbrain.bench.pipeline.run import run
 from splitbrain.bench.runtimes.provenance import Provenance
 from splitbrain.bench.storage.run_directory import RunDirectory, StoredTest, find_run, read_recorded
 from splitbrain.errors import RunDirectoryError

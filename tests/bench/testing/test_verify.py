@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from splitbrain import Fault, Request, Test, UsageError, load, run, verify
-from splitbrain.bench.run import save_with_rerun
+from splitbrain.bench.pipeline.run import save_with_rerun
 from splitbrain.bench.storage.run_directory import read_record
 from splitbrain.support.units import MILLISECOND
 

@@ -49,7 +49,7 @@ def declare(request, in_tmp_path, monkeypatch):
 @pytest.fixture
 def observed_failures(monkeypatch):
     """The violations, crashes and failed starts of all runs, whatever their verdicts make of them."""
-    module = import_module("splitbrain.bench.run")
+    module = import_module("splitbrain.bench.pipeline.run")
     run_steps = module._run_steps
     failures = []
 

@@ -6,7 +6,7 @@ from typing import Any
 import msgspec
 
 from splitbrain.bench.runtimes.actions import Arm, Completed, Inject, InvariantBroken, Invoke, Undo
-from splitbrain.bench.runtimes.simulated import Simulation
+from splitbrain.bench.runtimes.node_simulator import Simulation
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value
 from splitbrain.nemesis.fault import Fault, Trigger

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from itertools import pairwise
 
-from splitbrain.bench.checking.finished_run import FinishedRun
+from splitbrain.bench.checking.runs.finished_run import FinishedRun
 from splitbrain.reports.events.schema import Event, Trace
 
 STOPS = ("kill", "pause", "crash", "corruption", "disk.loss", "disk.reorder", "disk.torn", "power")

@@ -6,7 +6,7 @@ from typing import Any
 from msgspec.structs import replace
 from oracles.external_trace import mismatches
 
-from splitbrain.bench.checking.finished_run import FinishedRun, RunnerSummary
+from splitbrain.bench.checking.runs.finished_run import FinishedRun, RunnerSummary
 from splitbrain.bench.diagnosis.failed_run import FailedRun
 from splitbrain.bench.runtimes.runtime import RuntimeLog, RuntimeRecord
 from splitbrain.histories.event import Completion, Invocation, NemesisEvent

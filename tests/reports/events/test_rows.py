@@ -4,7 +4,7 @@ import pytest
 from msgspec import UNSET, Struct, json
 
 from splitbrain.bench.campaign.output.terminal import fault_list
-from splitbrain.bench.runtimes.simulated.changes import differences, snapshot_of
+from splitbrain.bench.runtimes.node_simulator.changes import differences, snapshot_of
 from splitbrain.nemesis.effects import new_effect
 from splitbrain.nemesis.fault import Effect, Fault, Unit
 from splitbrain.reports.events.row_context import RowContext

@@ -6,7 +6,7 @@ from clusters.cluster import MS, SECOND, Cluster
 from clusters.handlers import Recorder
 
 from splitbrain.bench.definition.test import Test
-from splitbrain.bench.run import run
+from splitbrain.bench.pipeline.run import run
 from splitbrain.checkers.verdict import Validity
 from splitbrain.systems.clocks import berkeley, causal_broadcast, cristian
 from splitbrain.systems.clocks.berkeley import Adjust, Member, Poll, Reading

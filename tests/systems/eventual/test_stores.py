@@ -8,7 +8,7 @@ from seed_search import SEEDS
 
 from splitbrain import Model, cas_register, check
 from splitbrain.bench.definition.test import Test
-from splitbrain.bench.run import run
+from splitbrain.bench.pipeline.run import run
 from splitbrain.checkers.models.grow_only_sets import grow_only_set
 from splitbrain.checkers.verdict import Validity
 from splitbrain.histories.history import History

@@ -7,7 +7,7 @@ from statistics import median
 import pytest
 from clusters.cluster import MS, Cluster
 
-from splitbrain.bench.runtimes.simulated import NetworkProfile
+from splitbrain.bench.runtimes.node_simulator import NetworkProfile
 from splitbrain.systems.gossip import broadcast, counters, kafka, unique_ids
 from splitbrain.systems.gossip.systems import spreading
 from splitbrain.systems.topology import TOPOLOGIES, Neighbours, star, total, tree

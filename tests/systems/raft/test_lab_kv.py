@@ -4,7 +4,7 @@ import pytest
 from clusters.raft_cluster import RaftCluster
 
 from splitbrain.bench.definition.test import Test
-from splitbrain.bench.run import run
+from splitbrain.bench.pipeline.run import run
 from splitbrain.support.units import SECOND
 from splitbrain.systems.raft.messages import BATCH, COMPACT
 

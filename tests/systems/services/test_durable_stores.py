@@ -11,7 +11,7 @@ from asked_service import Asked, simulated
 
 from splitbrain import Test
 from splitbrain.bench.runner.prepared_run import deploy
-from splitbrain.bench.runtimes.simulated import Simulation
+from splitbrain.bench.runtimes.node_simulator import Simulation
 from splitbrain.nemesis.family import Family
 
 ROUNDS = 10

@@ -12,8 +12,8 @@ from click.testing import CliRunner
 
 from splitbrain import ContractError, Fault, RunResult, Test, UsageError, run, service
 from splitbrain.bench.cli import replay
-from splitbrain.bench.run import Recording
-from splitbrain.bench.run_settings import Annotations
+from splitbrain.bench.pipeline.run import Recording
+from splitbrain.bench.pipeline.run_settings import Annotations
 from splitbrain.bench.runtimes.services.machine.native_code import unseeded
 
 LOCAL = pytest.param("local", marks=[pytest.mark.slow, pytest.mark.skipif(sys.platform != "linux", reason="Linux")])

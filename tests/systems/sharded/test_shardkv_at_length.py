@@ -8,7 +8,7 @@ from clusters import sharded_cluster
 from clusters.sharded_cluster import GROUPS, KEYS, ShardedCluster
 
 from splitbrain.bench.definition.test import Test
-from splitbrain.bench.run import run
+from splitbrain.bench.pipeline.run import run
 from splitbrain.support.units import SECOND
 from splitbrain.systems.raft.messages import COMPACT
 from splitbrain.systems.sharded import on_raft, system

@@ -12,7 +12,7 @@ import pytest
 import styled_stores
 from traced import needs_tracer
 
-from splitbrain.bench.run import Recording, run
+from splitbrain.bench.pipeline.run import Recording, run
 from splitbrain.bench.storage.run_directory import read_record
 from splitbrain.reports.model.record import EXACT_REPLAY
 

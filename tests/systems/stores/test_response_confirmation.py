@@ -25,11 +25,11 @@ from splitbrain import (
     kv,
     linearizable,
 )
-from splitbrain.bench.checking.finished_run import FinishedRun
-from splitbrain.bench.checking.responses.ambiguities import describe_unrecognized_reads
-from splitbrain.bench.checking.responses.confirmation import contested_guesses, unconfirmed_guesses
-from splitbrain.bench.checking.responses.review import review_responses
-from splitbrain.bench.checking.responses.suggestions import pattern_for
+from splitbrain.bench.checking.runs.finished_run import FinishedRun
+from splitbrain.bench.checking.runs.responses.ambiguities import describe_unrecognized_reads
+from splitbrain.bench.checking.runs.responses.confirmation import contested_guesses, unconfirmed_guesses
+from splitbrain.bench.checking.runs.responses.review import review_responses
+from splitbrain.bench.checking.runs.responses.suggestions import pattern_for
 from splitbrain.systems.stores.exchange import Exchange
 from splitbrain.systems.stores.protocol import TcpProtocol
 from splitbrain.systems.stores.responses import Response, matches

@@ -22,7 +22,7 @@ from sealed_server import TOKEN
 from traced import needs_tracer
 
 from splitbrain import Fault, run
-from splitbrain.bench.checking.responses.forms import form_of
+from splitbrain.bench.checking.runs.responses.forms import form_of
 from splitbrain.bench.runtimes.actions import Completed, Crashed
 from splitbrain.bench.runtimes.adapters.secret_mask import SecretMask
 from splitbrain.reports.model.record import Finding

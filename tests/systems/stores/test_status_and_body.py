@@ -9,8 +9,8 @@ import pytest
 from store_clients import Client
 
 from splitbrain import Http
-from splitbrain.bench.checking.responses.forms import form_of
-from splitbrain.bench.checking.responses.suggestions import pattern_for
+from splitbrain.bench.checking.runs.responses.forms import form_of
+from splitbrain.bench.checking.runs.responses.suggestions import pattern_for
 from splitbrain.reports.counterexample.responses import response_text
 from splitbrain.systems.stores.exchange import Exchange, with_trusted_status
 

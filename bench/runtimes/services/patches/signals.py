@@ -14,7 +14,7 @@ from typing import Any, Final, NoReturn
 
 from splitbrain.reports.model.origin import CRASH, Origin, exit_name
 
-from ...crash import CrashError
+from ...crashes.crash import CrashError
 from ..machine.machine import Machine, PowerCut
 from ..machine.unsupported import line_of, rejecting, unsupported_error
 from ..network.endpoints import os_error

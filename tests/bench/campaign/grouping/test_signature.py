@@ -4,7 +4,7 @@ import pytest
 from seed_search import failing, first, seeds
 from stored_plans import stored
 
-from splitbrain.bench.run import run
+from splitbrain.bench.pipeline.run import run
 from splitbrain.compat.stored_text import name_of, title
 from splitbrain.reports.formatting.normalize import normalize_message
 from splitbrain.reports.model.failure import cause

@@ -10,7 +10,7 @@ import pytest
 from paced_faults import paced_faults
 
 from splitbrain.bench.definition.test import Test
-from splitbrain.bench.run import RunResult, run
+from splitbrain.bench.pipeline.run import RunResult, run
 from splitbrain.bench.runtimes.maelstrom.node import parse_message
 from splitbrain.bench.runtimes.maelstrom.operations import RequestedOperation, operations_of, reply_of
 from splitbrain.bench.runtimes.maelstrom.requests import parse_reply, request

@@ -20,9 +20,9 @@ import splitbrain
 from splitbrain import Fault, Request
 from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.exit_codes import BAD_INPUT
-from splitbrain.bench.run import RunResult
+from splitbrain.bench.pipeline.run import RunResult
+from splitbrain.bench.regression.regression_test import regression_test_source
 from splitbrain.bench.runtimes.tracer import simulation
-from splitbrain.bench.shrinking.regression_test import regression_test_source
 from splitbrain.bench.storage.run_directory import read_record, read_results
 from splitbrain.errors import ContractError, UsageError
 from splitbrain.reports.model.record import EXACT_REPLAY

@@ -13,9 +13,9 @@ from traces import selected, trace_of
 
 from splitbrain.bench.definition.generators import DONE, Context, Generator, Request, Update, Wait
 from splitbrain.bench.definition.test import Test
-from splitbrain.bench.run import RunResult, run
+from splitbrain.bench.pipeline.run import RunResult, run
 from splitbrain.bench.runner.preparation import plan_of, resolve
-from splitbrain.bench.runtimes.crash import error_or_tail_of
+from splitbrain.bench.runtimes.crashes.crash import error_or_tail_of
 from splitbrain.bench.runtimes.maelstrom.clients import clients_of
 from splitbrain.bench.runtimes.maelstrom.command import command_of, folders_of
 from splitbrain.bench.runtimes.maelstrom.propagation import PropagationLatency

@@ -11,7 +11,7 @@ from compose_project import until
 
 from splitbrain import Fault, Request, Test, Trigger, UsageError, run
 from splitbrain.bench.definition.hosts import Remote, parse_host
-from splitbrain.bench.run import Progress
+from splitbrain.bench.pipeline.run import Progress
 from splitbrain.bench.runtimes.adapters.programs import find
 from splitbrain.bench.runtimes.ssh.ssh import connect
 from splitbrain.support.units import SECOND

@@ -17,12 +17,12 @@ from note_servers import Driver, deploy, example, system
 from paced_faults import paced_faults
 
 from splitbrain.bench.definition.test import Test
-from splitbrain.bench.run import Progress, run
+from splitbrain.bench.pipeline.run import Progress, run
 from splitbrain.bench.runtimes.actions import HostLost, Undo
 from splitbrain.bench.runtimes.kind import RuntimeConfig
-from splitbrain.bench.runtimes.local.kind import KIND
-from splitbrain.bench.runtimes.local.remote_machines import RemoteMachines
-from splitbrain.bench.runtimes.local.runtime import LocalRuntime
+from splitbrain.bench.runtimes.node_processes.kind import KIND
+from splitbrain.bench.runtimes.node_processes.remote_machines import RemoteMachines
+from splitbrain.bench.runtimes.node_processes.runtime import LocalRuntime
 from splitbrain.bench.runtimes.ssh import agent_connection
 from splitbrain.errors import ContractError, UsageError
 from splitbrain.support.units import MILLISECOND, SECOND

@@ -15,9 +15,9 @@ import pytest
 from note_servers import Driver, deploy, example, system
 
 from splitbrain.bench.definition.catalogue import system as system_called
-from splitbrain.bench.runtimes.local.machines import ThisMachine
-from splitbrain.bench.runtimes.local.memory import memory_excerpt, reader_of
-from splitbrain.bench.runtimes.local.runtime import LocalRuntime
+from splitbrain.bench.runtimes.node_processes.machines import ThisMachine
+from splitbrain.bench.runtimes.node_processes.memory import memory_excerpt, reader_of
+from splitbrain.bench.runtimes.node_processes.runtime import LocalRuntime
 from splitbrain.bench.runtimes.processes.networks.channel import SocketLike
 from splitbrain.errors import ContractError
 from splitbrain.systems.node import Node

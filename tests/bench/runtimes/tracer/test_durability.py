@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from traced import PROGRAMS, needs_tracer
 
 from splitbrain import Fault, RunResult, Test, Trigger, run
-from splitbrain.bench.run import Recording
+from splitbrain.bench.pipeline.run import Recording
 from splitbrain.bench.runtimes.tracer.changes import SyncScope
 from splitbrain.bench.runtimes.tracer.disk import TracedDisk
 from splitbrain.bench.runtimes.tracer.file_calls import FileCalls

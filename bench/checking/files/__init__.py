@@ -1,0 +1,1 @@
+"""Checks a recorded history, as `splitbrain check` does. Start at check_history.py."""

@@ -1,0 +1,68 @@
+"""Interprets `Tolerance.expiry`, which says whether skipped time may make a correct system fail."""
+
+from collections.abc import Iterable, Mapping
+from dataclasses import asdict, dataclass
+
+from splitbrain.reports.model.failure import Failure
+from splitbrain.reports.model.record import Crash
+from splitbrain.systems.system import System, Tolerance, deployment_of
+
+from ...definition import catalogue
+from ...definition.test import Test
+
+
+@dataclass(frozen=True)
+class ExpiryDeclarations:
+    """The declarations of a test's servers. `groups` has each server's group. A result of None means undeclared."""
+
+    test: Test
+    system: System
+    groups: Mapping[str, str]
+
+    @classmethod
+    def of(cls, test: Test) -> "ExpiryDeclarations":
+        system = catalogue.system(test.system, test.world, test.workload, test.options)
+        return cls(test, system, deployment_of(system, test.servers, test.bug, test.options).groups)
+
+    def of_server(self, name: str) -> bool | None:
+        return self.system.fault_model.tolerance(self.groups[name]).expiry
+
+    def permits(self, failures: Iterable[Failure]) -> bool | None:
+        """Return True if expiry is declared for all of these failures, and False if it is ruled out for any."""
+        declared = set(map(self._of_failure, failures))
+        if False in declared:
+            return False
+        return None if None in declared else True
+
+    def advice(self) -> str:
+        """Name both declarations."""
+        template = "declare `{}` if a lease, deadline or TTL expires by design, or `{}` to count this as a failure"
+        if catalogue.is_simulated_compose_file(self.test.system, self.test.world):
+            return template.format("x-splitbrain: {expiry: true}", "{expiry: false}")
+        tolerances = self.system.fault_model.among(self.groups).groups
+        # A `Tolerance` with only `expiry` would replace the default one, and so turn off all kills and pauses.
+        declarations = {group: _with_expiry(each) for group, each in tolerances.items() if each.expiry is None}
+        if len(tolerances) == 1 and self.system.database is not None:  # `store()` and `external()` have this keyword.
+            declaration = f"tolerance={''.join(declarations.values())}"
+        else:
+            declaration = ", ".join(f'"{group}": {text}' for group, text in declarations.items())
+        return template.format(declaration, "expiry=False")
+
+    def _of_failure(self, failure: Failure) -> bool | None:
+        """A crash belongs to one server. Any other failure may come from any server."""
+        if failure.origin.is_bug_signal:
+            return False
+        crashed = failure.source.node or failure.source.server if isinstance(failure.source, Crash) else ""
+        if crashed in self.groups:
+            return self.of_server(crashed)
+        declared = set(map(self.of_server, self.groups))
+        if True in declared:
+            return True
+        return None if None in declared else False
+
+
+def _with_expiry(tolerance: Tolerance) -> str:
+    """Return the call that declares expiry, such as `Tolerance(kill=1, pause=1, expiry=True)`."""
+    defaults = asdict(Tolerance())
+    arguments = (f"{name}={value}" for name, value in asdict(tolerance).items() if value != defaults[name])
+    return f"Tolerance({', '.join((*arguments, 'expiry=True'))})"

@@ -1,0 +1,1 @@
+"""The steps of one run, from its settings to its saved result. Start at run.py."""

@@ -1,0 +1,1 @@
+"""Runs quorum churn, whose steps bench/search/churn/ plans. Start at controller.py."""

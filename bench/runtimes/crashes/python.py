@@ -1,0 +1,158 @@
+"""Parses the exception that ends a Python thread, request handler, asyncio task or child process."""
+
+import re
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from itertools import pairwise, takewhile
+from typing import Final
+
+from .crash import LIBRARY_FRAME, MAX_TAIL_CHARS, without_values
+from .expected_errors import is_expected, may_be_truncation
+from .logged_tracebacks import LoggedTraceback, without_group_margin
+from .report import Frame, Owner, Report, Stack
+
+HEADER: Final = re.compile(
+    r'Exception in thread [^"].*:$|Process [\w:.-]+:$|(?:Exception ignored|Unhandled exception) in thread started by'
+    r"|Exception (?:occurred|happened) during processing of request from "
+    r"""|[^"']{1,200}?Exception in thread Thread-\d+(?: \(\S+\))?:$"""  # after another thread's unfinished line
+)
+ASYNCIO_HEADER: Final = re.compile(
+    r"""[^"']{0,200}?(?:Task exception was never retrieved$|Exception in callback \S"""
+    r"|Unhandled exception in client_connected_cb$|Fatal error: protocol\.\w+\(\) call failed\.$)"
+)
+"""These go through `logging`, which may put a time or a level first."""
+MAX_OTHER_LINES: Final = 8
+"""How many lines of a long message, or of other threads, may come before a traceback."""
+
+_ASYNCIO_CONTEXT: Final = ("future: <", "handle: <", "protocol: <", "transport: <")
+_TRACEBACK: Final = re.compile(r"(Exception Group )?Traceback \(most recent call last\):$")
+_GROUP_MEMBER: Final = re.compile(r" +\+[-+]+ \d+ -+$")
+_CAUSE: Final = "The above exception was the direct cause of the following exception:"
+_CONTEXT: Final = "During handling of the above exception, another exception occurred:"
+_FRAME: Final = re.compile(r'  File "(.+)", line (\d+), in (.+)')
+_RAISE: Final = re.compile(r"\braise ")
+_ANY_EXCEPTION: Final = re.compile(r"([\w.<>]+\.\w+|_?[A-Z]\w*[a-z]\w*)(: |$)")
+_USUAL_EXCEPTION: Final = re.compile(r"[\w.<>]*(Error|Exception|ExceptionGroup)(: |$)")
+
+
+@dataclass(frozen=True)
+class _Raised:
+    """One exception of a chain. `code` is its indented lines, and `link` the sentence that precedes it, if any."""
+
+    error: str
+    code: Sequence[str]
+    link: str
+
+    @property
+    def error_class(self) -> str:
+        return self.error.partition(":")[0]
+
+    @property
+    def frames(self) -> list[Frame]:
+        matches = filter(None, map(_FRAME.match, reversed(self.code)))
+        return [Frame(_owner(match[1]), match[1], int(match[2]), match[3]) for match in matches]
+
+    @property
+    def wraps_previous(self) -> bool:
+        """Whether it only passes on the previous exception. Otherwise that one's handler has a bug."""
+        statement = takewhile(lambda line: not _FRAME.match(line), reversed(self.code))
+        return self.link == _CAUSE or (self.link == _CONTEXT and any(map(_RAISE.search, statement)))
+
+    def satisfies(self, test: Callable[..., bool]) -> bool:
+        return test(self.error, error_class=self.error_class, code="\n".join(self.code))
+
+
+def parse(header: re.Match[str], lines: Sequence[str]) -> Report | None:
+    """Parse this. In a chain, the last exception counts, and in an exception group, the first unexpected member.
+
+    Exception in thread Thread-1 (expire):
+    Traceback (most recent call last):
+      File "/src/store.py", line 4, in expire
+        del quotas[key]
+    KeyError: 'x'
+    """
+    reports = filter(None, map(_report, _chains(lines)))
+    return min(reports, key=lambda report: report.may_be_truncation, default=None)
+
+
+def parse_asyncio(header: re.Match[str], lines: Sequence[str]) -> Report | None:
+    return parse(header, lines) if lines and lines[0].startswith(_ASYNCIO_CONTEXT) else None
+
+
+def _report(chain: Sequence[_Raised]) -> Report | None:
+    raised = chain[-1]
+    if not raised.frames or raised.error_class.endswith("ExceptionGroup") or _has_cause(chain, is_expected):
+        return None
+    error = raised.error[:MAX_TAIL_CHARS]
+    reason = LoggedTraceback(raised.code, is_ignored=False).without_variable_words(without_values(error))
+    is_doubtful = _has_cause(chain, may_be_truncation)
+    return Report("uncaught exception", error, [Stack(raised.frames)], reason, may_be_truncation=is_doubtful)
+
+
+def _has_cause(chain: Sequence[_Raised], test: Callable[..., bool]) -> bool:
+    """Whether the last exception, or one that it only passes on, satisfies the test."""
+    for raised in reversed(chain):
+        if raised.satisfies(test):
+            return True
+        if not raised.wraps_previous:
+            break
+    return False
+
+
+def _chains(lines: Sequence[str]) -> Iterator[list[_Raised]]:
+    """Yield the chain of the exception, and of each member if it is a group."""
+    starts = [index for index, line in enumerate(lines) if _GROUP_MEMBER.match(line)]
+    outermost, *members = (lines[start:end] for start, end in pairwise([0, *starts, len(lines)]))
+    chain = _chain([*map(without_group_margin, outermost)])
+    if chain:
+        yield chain
+    if chain and not chain[-1].error_class.endswith("ExceptionGroup"):
+        return  # The members belong to a later traceback.
+    for member in members:
+        own_lines = [without_group_margin(line) for line in member if line.lstrip().startswith("|")]
+        if member_chain := _chain(own_lines):
+            yield member_chain
+        elif chain and own_lines and _ANY_EXCEPTION.match(own_lines[0]):  # It was never raised, so it has no frames.
+            yield [_Raised(own_lines[0], chain[-1].code, link="")]
+
+
+def _chain(lines: Sequence[str]) -> list[_Raised]:
+    """Return the first traceback and those that are linked to it, or [] if the last one is incomplete."""
+    chain: list[_Raised] = []
+    link = ""
+    other_lines = 0
+    for index, line in enumerate(lines):
+        if _TRACEBACK.match(line):
+            if chain and not link:
+                break
+            if (raised := _raised(lines[index + 1 :], link)) is None:
+                return []
+            chain.append(raised)
+            link, other_lines = "", 0
+        elif line in (_CAUSE, _CONTEXT):
+            link = line
+        elif line and not line.startswith(" ") and (other_lines := other_lines + 1) > MAX_OTHER_LINES:
+            break
+    return [] if link else chain
+
+
+def _raised(lines: Sequence[str], link: str) -> _Raised | None:
+    """Parse the lines after `Traceback`. Python writes them one by one, so other threads' lines may be among them."""
+    code: list[str] = []
+    others: list[str] = []
+    for line in lines:
+        if _USUAL_EXCEPTION.match(line):
+            return _Raised(line, code, link)
+        if _TRACEBACK.match(line) or len(others) > MAX_OTHER_LINES:
+            break
+        if _FRAME.match(line):
+            others.clear()  # They came before the last frame, so none of them is the exception.
+        (code if line.startswith("  ") else others).append(line)
+    error = next(filter(_ANY_EXCEPTION.match, others), None)
+    return _Raised(error, code, link) if error else None
+
+
+def _owner(path: str) -> Owner:
+    if "-packages/" in path:
+        return Owner.DEPENDENCY
+    return Owner.RUNTIME if LIBRARY_FRAME.search(path) or path.startswith("<frozen ") else Owner.PROGRAM

@@ -1,0 +1,179 @@
+"""When logged reports become events, and with which time and explanation."""
+
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+
+from splitbrain import Adapter, Http, UsageError, external, store
+from splitbrain.bench.runtimes.actions import Crashed
+from splitbrain.bench.runtimes.crashes.watcher import MAX_REPORTS, SETTLE_NS, LogWatcher
+from splitbrain.systems.course_lab import CourseLab
+from splitbrain.systems.log_patterns import log_patterns, patterns_in_options
+
+CAPTURED = Path(__file__).with_name("captured")
+THREAD, RESET, MAIN, PANIC = (
+    (CAPTURED / f"{name}.txt").read_text()
+    for name in ("python3.11-thread", "python3.11-reset", "java17-main", "go1.19-panic")
+)
+
+
+@dataclass
+class Server:
+    """A server and its watcher, in virtual time."""
+
+    log: Path
+    name: str = "n1"
+    log_start_offset: int = 0
+    now: int = 0
+    excuse: str = ""
+    may_exit: bool = False
+
+    def watch(self, fail_on_log=(), ignore_in_log=(), lab=None) -> LogWatcher:
+        self.watcher = LogWatcher(lambda: self.now, lambda _: self.excuse, is_simulated=True, lab=lab)
+        self.watcher.watch(self, log_patterns(fail_on_log, ignore_in_log), self.log.parent, lambda: self.may_exit)
+        return self.watcher
+
+    def write(self, text: str, file: str = "n1.log", mode: str = "a") -> None:
+        with self.log.with_name(file).open(mode) as output:
+            output.write(text)
+        self.watcher.read(self.name)
+
+    def settle(self) -> list[Crashed]:
+        self.now += SETTLE_NS
+        return self.watcher.settled([])
+
+
+@pytest.fixture
+def server(tmp_path) -> Server:
+    server = Server(tmp_path / "n1.log")
+    server.watch()
+    return server
+
+
+def test_a_report_has_the_time_and_excuse_of_its_first_line(server):
+    server.write(THREAD[:100])
+    assert server.settle() == []  # Its writer may be paused.
+    server.excuse = "corruption"
+    server.write(THREAD[100:])
+    [event] = server.settle()
+    assert (event.age, event.ignore_reason) == (2 * SETTLE_NS, "")
+    assert event.traceback == ("app.py:4 in quota",)
+
+
+def test_a_repeated_report_counts_again_only_with_another_excuse(server):
+    for server.excuse in ("files.errors", "files.errors", "", ""):
+        server.write(THREAD)
+    assert [event.ignore_reason for event in server.settle()] == ["files.errors", ""]
+
+
+def test_a_report_at_the_end_is_not_lost(server):
+    server.write(THREAD)
+    assert server.watcher.settled([]) == []
+    assert len(server.watcher.remaining()) == 1
+
+
+def test_output_after_a_restart_does_not_complete_a_report(server):
+    server.write(THREAD + RESET.partition("ConnectionResetError")[0])
+    server.log_start_offset = server.log.stat().st_size
+    server.write("Listening: 7000\n")
+    assert [event.origin.function for event in server.watcher.remaining()] == ["quota"]
+
+
+@pytest.mark.parametrize(("delay", "excuse", "count"), [(0, "", 0), (SETTLE_NS, "", 1), (0, "disk stall", 1)])
+def test_an_exit_replaces_only_the_report_that_it_quotes(server, delay, excuse, count):
+    server.write(THREAD)
+    server.now += delay
+    assert len(server.watcher.settled([Crashed("n1", "n1 exited", excuse)]) + server.watcher.remaining()) == count
+
+
+@pytest.mark.parametrize(("text", "may_exit", "count"), [(MAIN, False, 1), (MAIN, True, 0), (THREAD, True, 1)])
+def test_a_server_that_may_exit_may_end_its_main_thread(server, text, may_exit, count):
+    server.may_exit = may_exit
+    server.write(text)
+    assert len(server.settle()) == count
+
+
+def test_ignored_reports_do_not_crowd_out_a_failure(server):
+    server.watch(ignore_in_log=["KeyError"])
+    server.write("".join(THREAD.replace("line 4,", f"line {line},") for line in range(100, 150)) + PANIC)
+    assert [event.ignore_reason for event in server.settle()] == ["ignore_in_log"] * MAX_REPORTS + [""]
+
+
+@pytest.mark.parametrize("pattern", ["^KeyError", "^Exception in thread", "/src/app.py:4", "harmless"])
+def test_ignore_in_log_sees_the_report_but_not_the_output_after_it(server, pattern):
+    server.watch(ignore_in_log=[pattern])
+    server.write(f"{THREAD}harmless\n")
+    assert [event.ignore_reason for event in server.settle()] == ["" if pattern == "harmless" else "ignore_in_log"]
+
+
+def test_ignore_in_log_excuses_single_lines_of_a_pattern(server):
+    server.watch(["ERROR"], ["no leader"])
+    server.write("ERROR no leader\nERROR lost entry\n")
+    assert [event.ignore_reason for event in server.settle()] == ["ignore_in_log", ""]
+
+
+def test_a_log_file_is_followed_through_rotation_and_truncation(server):
+    server.watch([("db.log", "first"), ("db.log", "second"), ("typo.log", "third")])
+    server.excuse = "power"
+    server.write("first\n")  # Not in the named file.
+    server.write("first\nunsynced\n", "db.log")
+    server.excuse = ""
+    server.write("first\n", "db.log", "w")
+    server.write("the second file\n" + THREAD, "db.log", "w")
+    events = server.settle()
+    assert [(event.origin.reason, event.ignore_reason) for event in events] == [
+        ("first", "power"),
+        ("second", ""),
+        ("KeyError: …", ""),
+    ]
+    assert [warning for warning in server.watcher.warnings() if ".log" in warning] == [
+        "fail_on_log: no server has created typo.log, so its patterns were not checked"
+    ]
+
+
+def test_a_labs_framework_is_not_blamed(server):
+    server.watch(lab=CourseLab(framework=("labrpc/*",)))
+    server.write(PANIC.replace("/src/app.go:17", "/src/labrpc/labrpc.go:17"))
+    assert [event.origin.line for event in server.settle()] == [41]
+
+
+@pytest.mark.parametrize("name", ["python3.11-json", "python3.11-unpack", "go1.19-eof", "java17-eof", "rust1.95-eof"])
+@pytest.mark.parametrize(("ignore_in_log", "warnings"), [((), 1), (["EOF|Eof|JSON|unpack"], 0)])
+def test_truncated_input_is_a_warning(name, ignore_in_log, warnings, server):
+    watcher = server.watch(ignore_in_log=ignore_in_log)
+    server.write((CAPTURED / f"{name}.txt").read_text() * 2)
+    assert watcher.remaining() == []
+    assert ["a closed connection can cause it" in text for text in watcher.warnings()] == [True] * warnings
+
+
+def test_a_frame_of_the_runtime_ignores_nothing(server):
+    assert "threading.py" in THREAD
+    server.watch(ignore_in_log=["threading.py"])
+    server.write(THREAD)
+    assert [event.ignore_reason for event in server.settle()] == [""]
+
+
+def test_an_option_may_be_repeated():
+    patterns = patterns_in_options([("fail_on_log", "a"), ("fail_on_log", "b"), ("ignore_in_log", "c")])
+    assert [each.pattern for each in patterns.failing] == ["a", "b"]
+    assert patterns.setting_to_ignore("d e") == "pass -o 'ignore_in_log=d e'"
+
+
+@pytest.mark.parametrize(
+    ("setting", "value", "problem"),
+    [
+        ("fail_on_log", ["("], "not a valid regular expression"),
+        ("fail_on_log", [("db.log", "[")], "not a valid regular expression"),
+        ("fail_on_log", [("/var/log/db.log", "x")], "outside the server's directory"),
+        ("fail_on_log", "ERROR", "pass a list"),
+        ("fail_on_log", ("logs/db.log", "PANIC"), "into a list"),
+        ("ignore_in_log", [3], "as a string"),
+        ("ignore_in_log", ["known|"], "matches every line"),
+    ],
+)
+def test_a_malformed_setting_is_a_usage_error(setting, value, problem):
+    with pytest.raises(UsageError, match=rf"^store\(\): {setting}.*{problem}.*$"):
+        store("kvd", port=1, client=Http(write="PUT /{key} {value}", read="GET /{key}"), **{setting: value})
+    with pytest.raises(UsageError, match=f"^Mine.{setting}.*{problem}.*$"):
+        external("mine", "", type("Mine", (Adapter,), {setting: value})(), workloads=["register"])
