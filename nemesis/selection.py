@@ -12,6 +12,7 @@ from itertools import chain
 
 from splitbrain.errors import UsageError
 from splitbrain.systems.system import FaultModel, Tolerance
+from splitbrain.systems.traits import has_service_faults
 
 from .cluster.primitives import Primitive
 from .family import FAMILIES, Family, families_with, type_of
@@ -175,7 +176,7 @@ def _swarm(model: FaultModel, within: Sequence[str], beyond_tolerance: bool, ver
         defaults.remove("late-answers")
     if model.foreign and not beyond_tolerance:
         defaults.remove("leaders")  # For external programs it consists of outages, which they get by default anyway.
-    if model.application and model.traced:
+    if has_service_faults(model):
         defaults.discard("deploy")  # planning/application_faults.py adds rolling deploys instead.
     too_new = families_with(lambda fault_type: fault_type.first_planner_for(model) > version)
     names = tuple(name for name in within if name in (model.swarm or defaults) and name not in too_new)

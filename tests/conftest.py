@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 from hypothesis import settings
-from third_party_data import DATA, skip_reason
+from third_party_data import DATA, require
 from tier_report import TierReport
 
 # A background job starts with SIGINT ignored, which the tests' subprocesses would inherit.
@@ -199,9 +199,7 @@ def installed() -> Callable[[str], dict[str, str]]:
 @pytest.fixture(scope="session")
 def real_data() -> Path:
     """The folder of third-party histories: `$SPLITBRAIN_DATA`, or `shared/data` next to the repository."""
-    if not DATA.is_dir():
-        pytest.skip(skip_reason(DATA))
-    return DATA
+    return require(DATA)
 
 
 @pytest.fixture(scope="session")

@@ -47,6 +47,45 @@ MAY_LOAD_LATE = {
     "bench/definition/user_files.py": ("bench.applications.",),
 }
 """The only upward references: convenience methods such as `History.plot`, and the look-up of systems by name."""
+PRODUCT_TESTS = {
+    "a lab": (
+        r"\.lab\b|\bis_lab\b|\blab (is|and|or|else)\b|isinstance\([^)]*Lab",
+        ("bench/labs/", "bench/kits/", "bench/cli/lab.py"),
+        {
+            "systems/traits.py",
+            "systems/stores/declare.py",
+            "systems/stores/process_channel.py",
+            "bench/runner/churn/plan.py",
+            "bench/search/churn/planning.py",
+            "bench/search/scheduler.py",
+        },
+    ),
+    "an application": (
+        r"\.application\b|is_application\b",
+        ("bench/applications/",),
+        {"systems/traits.py", "systems/groups.py", "systems/external/declare.py", "bench/search/churn/planning.py"},
+    ),
+    "a mode's name": (
+        r'\b(world|mode) (==|!=|in|not in) \(?(None, )?("(simulated|real|local|remote)"|RUNNING|\*STORED_MODES)',
+        (),
+        {
+            "systems/mode_names.py",
+            "systems/system.py",
+            "systems/external/declare.py",
+            "bench/definition/catalogue.py",
+            "bench/definition/defaults.py",
+            "bench/definition/test.py",
+            "bench/runtimes/capabilities.py",
+            "bench/runtimes/registry.py",
+            "bench/runtimes/adapters/kind.py",
+            "bench/runtimes/maelstrom/kind.py",
+        },
+    ),
+}
+"""For each product: a pattern for code that tests for it, its own code, and the other files that may still do so.
+
+These lists may only shrink. Other code asks for a property in systems/traits.py, or for one of a `RuntimeKind`.
+"""
 RUNTIMES = {"node_simulator", "node_processes", "adapters", "maelstrom", "live_cluster"}
 TEMPLATES = ROOT / "bench" / "templates"
 """What `splitbrain new` writes: code of its users."""
@@ -135,6 +174,22 @@ def test_no_runtime_imports_another() -> None:
 @pytest.mark.slow
 def test_checking_a_file_is_apart_from_deciding_a_run() -> None:
     assert not {f"{place} imports {to}" for place, at, to in entries("bench.checking") if {at, to} == {"files", "runs"}}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("product", PRODUCT_TESTS)
+def test_only_the_listed_files_test_for_a_product(product: str) -> None:
+    pattern, own_code, allowed = PRODUCT_TESTS[product]
+    files = {path.relative_to(ROOT).as_posix(): path for path in MODULES}
+    testing = {name for name, path in files.items() if re.search(pattern, code_of(path))}
+    outside = {name for name in testing if not name.startswith(own_code)}
+    assert not outside - allowed, f"these files test for {product}: ask for a property instead"
+    assert not allowed - outside, f"these files no longer test for {product}: remove them from the list"
+
+
+def code_of(path: Path) -> str:
+    """The file without its docstrings, comments and imports."""
+    return re.sub(r'(?ms)""".*?"""|#[^\n]*|^ *from \S+ import', "", path.read_text())
 
 
 def test_at_most_six_modules_are_loose_in_bench() -> None:

@@ -11,6 +11,7 @@ from splitbrain.nemesis.fault import Effect
 from splitbrain.reports.model.violation import Violation
 from splitbrain.reports.terminal.line import Line
 from splitbrain.systems import large_values
+from splitbrain.systems.traits import clients_choose_server
 
 from ..definition.catalogue import STALE_READS
 from ..definition.test import Test
@@ -31,7 +32,7 @@ def stale_read_hint(test: Test, violation: Violation | None, effects: Sequence[E
         # Drop the fault schedule and the early stop that a search may have set for this particular run.
         tolerant = replace(test, workload=STALE_READS, plan=None, options=options, heal_on_violation=False)
         system, _ = resolve(tolerant)
-        if system.lab or len({*contacts_of(test, system)}) < 2:
+        if clients_choose_server(system) or len({*contacts_of(test, system)}) < 2:
             return []
         if "splitbrain run" in (words := command(tolerant)):  # not a line of Python
             return [Line(f"If stale reads are by design, look for lost writes: {words} --until-failure", "command")]

@@ -14,6 +14,7 @@ from ..runner.preparation import resolve, selected_families
 from ..runner.prepared_run import deploy
 from ..runner.requests.read_only import reads_of
 from ..runner.requests.scenario import plain_writes
+from ..runtimes.registry import runtime_kind_for
 from .steps import Step, Walk
 from .themes import OVERWRITING_WALKS, STEPS_PER_STYLE, THEMES_OF_SEED, Theme
 
@@ -25,7 +26,7 @@ MIN_WEIGHT_FACTOR: Final = 0.2
 
 def supports_walks(test: Test) -> bool:
     """Whether the test simulates Python nodes under partitions, with a bundled workload of reads and writes."""
-    if not test.rules.has_dense_search or test.mode != "simulated" or test.schedule:
+    if not test.rules.has_dense_search or test.schedule or not runtime_kind_for(test).is_deterministic:
         return False
     system, _ = resolve(test)
     if system.fault_model.foreign or test.beyond_tolerance or deploy(system, test).platform is not None:

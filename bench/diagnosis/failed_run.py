@@ -38,7 +38,7 @@ class FailedRun:
     record: RunRecord
     verdicts: Sequence[Verdict]
     # Whether the system is a compose file that runs in the simulator.
-    is_application: bool = False
+    has_compound_operations: bool = False
     minimal: bool = False
     required_fault_count: int = 0
 
@@ -75,7 +75,7 @@ class FailedRun:
             timeline,
             # The affected links, by fault id.
             {unit.fault.unit: unit.grudge for unit in run.summary.units},
-            is_application=self.is_application,
+            has_compound_operations=self.has_compound_operations,
         )
 
     @cached_property

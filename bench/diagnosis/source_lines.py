@@ -16,6 +16,7 @@ from splitbrain.reports.events.schema import Trace
 from splitbrain.reports.trace.external.code.windows import windows_of
 from splitbrain.reports.trace.from_programs import Explained
 from splitbrain.reports.traffic.execution import Execution
+from splitbrain.systems.traits import framework_of
 
 from ..checking.runs.finished_run import FinishedRun
 from ..definition.catalogue import bundled
@@ -68,7 +69,8 @@ def _record(
         problem = f"{VARIABLE}={setting} is not a directory; set it to the source directory or to off"
         return Execution(problem=problem), False
     limit = _CpuLimit(MAX_CPU_SECONDS + free_seconds)
-    tables = LineTables(Project(Path(setting).resolve() if setting else None, prepared.system.lab), limit.check)
+    project = Project(Path(setting).resolve() if setting else None, framework_of(prepared.system))
+    tables = LineTables(project, limit.check)
     if not _may_have_source(original.server_files(), tables):
         return Execution(problem=_missing_source(tables)), False
     if original.forced:  # A program was preempted at a moment that the seed did not choose.

@@ -24,6 +24,7 @@ from splitbrain.reports.trace.summarize import summarize_trace
 from splitbrain.support.debugger import breakpoints_disabled
 from splitbrain.support.interrupts import INTERRUPTS
 from splitbrain.systems.stores.exchange import rejected_operations
+from splitbrain.systems.traits import has_compound_operations
 
 from ..checking.grades import CHECK_INTERRUPTED
 from ..checking.guarded_checker import GuardedChecker
@@ -196,7 +197,7 @@ class RunAnalysis:
             finished=self._finished,
             record=self.result.record,
             verdicts=self._checked.verdicts,
-            is_application=self._prepared.system.fault_model.application,
+            has_compound_operations=has_compound_operations(self._prepared.system.fault_model),
             minimal=self._annotations.minimal,
             required_fault_count=self._required_fault_count(self.result.record),
         )

@@ -24,6 +24,7 @@ from splitbrain.nemesis.planning.outages import OUTAGE_LIMIT_FACTOR
 from splitbrain.nemesis.search_tuning import HOT_INTERVAL_NS
 from splitbrain.systems.random_streams import stream
 from splitbrain.systems.system import System
+from splitbrain.systems.traits import has_verified_declaration
 
 from ..definition.catalogue import is_users
 from ..definition.generators import Generator, Limit, Stagger, TimeLimit, Timetable
@@ -56,7 +57,8 @@ def build_fault_phase(
     outline = plan.outline
     pace = int(workload.pace(test) * outline.stretch)  # the mean time between requests, longer for a slow system
     real_time = not kind_of(system, test).is_deterministic
-    outages = OutageController(test, plan.faults, outline, real_time=real_time, is_lab=system.lab is not None)
+    may_set_failover = not has_verified_declaration(system)
+    outages = OutageController(test, plan.faults, outline, real_time=real_time, may_set_failover=may_set_failover)
     suspender = _thread_suspender(test, system, plan)
     kind = plan_kind(plan)
     guard = _key_guard(test, system, workload, calls) if kind.guards_keys else None

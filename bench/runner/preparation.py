@@ -24,6 +24,7 @@ from splitbrain.nemesis.schedule_validation import validate_schedule
 from splitbrain.nemesis.selection import SWARM, allowed, demanded, is_swarm, parse, primitive_of
 from splitbrain.systems.groups import defines, reports_roles
 from splitbrain.systems.system import Deployment, FaultModel, System
+from splitbrain.systems.traits import clients_choose_server, has_compound_operations
 
 from ..definition import catalogue
 from ..definition.test import Test
@@ -110,9 +111,9 @@ def families(test: Test, system: System, deployment: Deployment, kind: RuntimeKi
     named = [name for name in names if name not in implied]
     require_families(kind.capabilities(test), [*named, *_without_storage_faults(implied)], network_advice)
 
-    of_applications = [name for name in names if primitive_of(name) is Primitive.REQUESTS]
-    if of_applications and not (model.application and test.rules.runs_as_docker):
-        raise UsageError(f"faults: {', '.join(of_applications)}: {Primitive.REQUESTS.value}")
+    request_faults = [name for name in names if primitive_of(name) is Primitive.REQUESTS]
+    if request_faults and not (has_compound_operations(model) and test.rules.runs_as_docker):
+        raise UsageError(f"faults: {', '.join(request_faults)}: {Primitive.REQUESTS.value}")
     _require_declared_operations(test.schedule, model)
     if "stall" in in_schedule:
         expand("stall")  # Raises if the fault model excludes it.
@@ -126,7 +127,7 @@ def selected_families(test: Test) -> set[str]:
     selected = set(parse(test.faults, model))
     if is_swarm(test.faults):  # The test has the default `--faults`.
         selected.update(("kill", "pause", "power"))
-        if system.lab:
+        if clients_choose_server(system):  # Lost and late responses test their retries.
             selected.update(("packets.reset", "links.hold"))
     if not model.traced:
         # Add the selected fault types that test stronger guarantees, such as `old-messages`.

@@ -125,7 +125,7 @@ def _defaults(test: Test) -> dict[str, object]:
     explicit_mode = None if test.world == system_defaults["world"] else test.world
     # An option deleted from these is printed even at its default value, because passing it has an effect.
     defaults = dict(defaults_of(test.system, explicit_workload, explicit_mode, test.options))
-    if test.world == "simulated":
+    if runtime_kind_for(test).is_deterministic:
         defaults["network"] = "loopback"  # what a database's `auto` stands for there
     if test.rules.has_outages and not test.open_ended:
         del defaults["time"]  # Without --time the run could get longer.

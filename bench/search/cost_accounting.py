@@ -40,7 +40,7 @@ class WorkLedger:
         tried: Collection[str],
         stalls: CoverageTable,
         *,
-        is_application: bool,
+        owns_files: bool,
         charges_replacements: bool,
     ) -> None:
         self.stalls = stalls  # the suspension points tried so far
@@ -53,7 +53,7 @@ class WorkLedger:
         self._charges_replacements = charges_replacements
         self._shares = shares
         self._tried_sites = {*tried}
-        self._point_weight = search_tuning.APPLICATION_CRASH_POINT_COST if is_application else 1
+        self._point_weight = 1 if owns_files else search_tuning.APPLICATION_CRASH_POINT_COST
         """The cost factor of crash-point and suspension runs. It makes them rare for an application, whose files mostly
         belong to a well-tested database.
         """

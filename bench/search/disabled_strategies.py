@@ -16,6 +16,7 @@ from splitbrain.support.lists import listed
 from ..definition.defaults import defaults_of
 from ..definition.test import Test
 from ..runner.preparation import resolve
+from ..runtimes.registry import runtime_kind_for
 from .crash_points.planning import may_choose_faults
 from .scheduler import kinds_of
 from .strategies import STRATEGIES
@@ -26,7 +27,7 @@ SIZES: Final = ("rate", "servers", "clients")
 
 def disabled_strategy_notes(test: Test) -> list[str]:
     """Return notes such as: --time disables quorum churn and dense walks."""
-    if test.mode not in ("simulated", "real") or test.plan or test.requests:
+    if test.plan or test.requests or test.remote is not None or runtime_kind_for(test).fault_planner:
         return []
     options = _defaults_by_option(test)
     defaults = {field: value for fields in options.values() for field, value in fields.items()}

@@ -5,6 +5,7 @@ from typing import Final
 
 from splitbrain.reports.metrics.search_cost import RunKind
 from splitbrain.systems.random_streams import stream
+from splitbrain.systems.traits import clients_choose_server
 
 from ..definition.test import Test
 from ..runner.preparation import resolve
@@ -33,7 +34,7 @@ class _FormerRotation(Rotation):
             sizes = NODE_SERVERS[kind]
             return Variant(kind, appends=self._has_appends(number), servers=sizes[turn % len(sizes)])
         if kind == "walk":
-            may_trigger = test.rules.has_walk_triggers and not resolve(test)[0].lab
+            may_trigger = test.rules.has_walk_triggers and not clients_choose_server(resolve(test)[0])
             is_large = turn >= 5 and turn % 3 == 2
             return Variant(kind, triggers=may_trigger and turn >= 3 and turn % 2 == 1, servers=5 if is_large else 0)
         coin = stream(test.seed + number, "nemesis", "values").random()

@@ -81,7 +81,7 @@ class Scheduler:
             shares,
             table.tried,
             table.take_stall_points(),
-            is_application=not is_store(test),
+            owns_files=is_store(test),
             charges_replacements=test.rules.rotates_search,
         )
         self._is_traced = is_traced(test)  # external programs, as opposed to Python nodes or services

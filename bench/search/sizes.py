@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from splitbrain.errors import ContractError, UsageError
 from splitbrain.nemesis import search_tuning
+from splitbrain.systems.traits import clients_choose_server, serves_during_faults
 
 from ..definition.choices import without_choices
 from ..definition.defaults import defaults_of
@@ -47,7 +48,7 @@ def for_random_run(test: Test, earlier_runs: int, fixed: Collection[str], server
     # A test is `open_ended` unless it sets its time or requests.
     is_free = system.fault_model.traced and test.open_ended and {"operations", "rate"}.isdisjoint(fixed)
     is_shorter = operations * workload.pace(test) < workload.lasts(test)  # `pace` is the time per operation.
-    needs_whole_run = system.fault_model.application or test.upgrade
+    needs_whole_run = not serves_during_faults(system.fault_model) or test.upgrade
     return {"operations": operations} if is_free and is_shorter and not needs_whole_run else {}
 
 
@@ -56,14 +57,14 @@ def for_churn(test: Test, servers: int, fixed: Collection[str]) -> dict[str, int
     system, _ = resolve(test)
     if not system.fault_model.traced:
         return _for_node_churn(test, servers, fixed)
-    if system.lab:
+    if clients_choose_server(system):
         sizes = _at_least(test, fixed, search_tuning.LAB_KEYS, search_tuning.LAB_CLIENTS)
     else:
         sizes = _at_least(test, fixed, search_tuning.CHURN_KEYS)
     if "servers" in fixed or not _can_grow(test, servers):
         return sizes
     sizes["servers"] = servers
-    if "clients" not in fixed and not system.lab:
+    if "clients" not in fixed and not clients_choose_server(system):
         sizes["clients"] = max(test.clients, 2 * servers)
     if sizes.get("clients", test.clients) < servers:  # Each server needs a client.
         del sizes["servers"]

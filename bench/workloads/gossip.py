@@ -13,6 +13,7 @@ from splitbrain.checkers.data_types.unique_ids import unique_ids
 from splitbrain.checkers.streams.logs import log
 from splitbrain.support.units import MILLISECOND, SECOND
 from splitbrain.systems.maelstrom import is_maelstrom, node_names, settle_time_ns
+from splitbrain.systems.traits import servers_are_replicas
 
 from ..definition import catalogue
 from ..definition.client_servers import client_servers
@@ -88,7 +89,7 @@ def _for_database(test: Test, calls: Calls) -> Calls | None:
     if system.database is None:
         return None
     targets = client_servers(system, test.servers)
-    if not system.fault_model.application:
+    if servers_are_replicas(system.fault_model):
         own = tuple(Request("read", input=name, thread=index) for index, name in enumerate(targets[: test.clients]))
         return replace(calls, final=own) if test.rules.reads_each_server else None  # The flag is off in old runs.
     final = tuple(Request("read", input=name) for name in targets)

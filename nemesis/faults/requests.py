@@ -5,6 +5,7 @@ from random import Random
 from typing import Final
 
 from splitbrain.systems.system import FaultModel
+from splitbrain.systems.traits import has_service_faults
 
 from ..cluster.primitives import Primitive, require
 from ..fault import Effect, Fault, Unit
@@ -22,7 +23,7 @@ class RequestFault(LinkFault):
     resembles_network = False
 
     def refusal(self, model: FaultModel) -> str:
-        return "" if model.application and model.traced else "only supported for applications with --mode simulated"
+        return "" if has_service_faults(model) else "only supported for applications with --mode simulated"
 
     def errors(self, fault: Fault) -> Iterator[str]:
         if fault.shape not in ("", "requests", "replies"):

@@ -9,6 +9,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from splitbrain.systems.random_streams import stream
+from splitbrain.systems.traits import serves_during_faults
 
 from ..fault import Fault
 from ..plan import Plan
@@ -26,7 +27,7 @@ def with_connection_errors(plan: Plan, test: Parameters) -> Plan:
     """Return the plan with these faults. They have their own random streams, so all other draws stay the same."""
     # Leave the plans of earlier planners, handwritten schedules and applications (interdependent services) unchanged.
     # `can_reset` means external programs on a network that can reset connections.
-    if test.version < 7 or not test.can_reset or test.schedule or test.model.application:
+    if test.version < 7 or not test.can_reset or test.schedule or not serves_during_faults(test.model):
         return plan
     random = stream(test.seed, "nemesis", "rejections")
     faults = [

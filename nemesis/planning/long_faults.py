@@ -13,6 +13,7 @@ from typing import Final
 
 from splitbrain.support.units import SECOND
 from splitbrain.systems.random_streams import stream
+from splitbrain.systems.traits import has_service_faults
 
 from ..family import STOPS, Family
 from ..fault import Fault
@@ -40,7 +41,7 @@ def long_faults(test: Parameters) -> Plan | None:
     model = test.model
     # The user has chosen no fault types, schedule, explicit requests or upgrade.
     is_default = test.faults == SWARM and not (test.schedule or test.has_requests or test.has_upgrade)
-    if test.version < 4 or not (model.application and model.traced and is_default):  # `traced`: simulated mode.
+    if test.version < 4 or not (has_service_faults(model) and is_default):
         return None
     random = stream(test.seed, "nemesis", "long faults")
     names = parse(test.faults, model.among(test.groups), beyond_tolerance=test.beyond_tolerance)

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 
 from splitbrain.support.units import MILLISECOND, SECOND
 from splitbrain.systems.random_streams import stream
+from splitbrain.systems.traits import has_service_faults
 
 from ..fault import Fault, Trigger
 from ..plan import Plan
@@ -48,7 +49,7 @@ def with_maintenance(plan: Plan, test: Parameters) -> Plan:
     if "admin" in names:
         stops = [name for name in ("kill", "power", "deploy") if name in names]
         faults += _operations(test, stops, ids)
-    if "deploy" in names and not (model.application and model.traced):  # An application has rolling deploys instead.
+    if "deploy" in names and not has_service_faults(model):  # An application has rolling deploys instead.
         faults += _deploys(test, ids, is_required="deploy" in test.faults or not faults)
     return replace(plan, faults=tuple(faults))
 

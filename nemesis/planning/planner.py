@@ -19,6 +19,7 @@ from dataclasses import replace
 from msgspec import structs
 
 from splitbrain.systems.random_streams import derive, stream
+from splitbrain.systems.traits import has_service_faults
 
 from ..cluster.primitives import Primitive
 from ..family import REQUESTS
@@ -43,8 +44,7 @@ from .schedule import plan as schedule
 
 def generate_plan(test: Parameters) -> Plan:
     """Generate a test's plan. Raise UsageError if its faults are unknown or beyond the fault model."""
-    is_application = test.model.application and test.model.traced  # Interdependent services, in simulated mode.
-    if is_application and test.version >= 5 and not test.schedule:
+    if has_service_faults(test.model) and test.version >= 5 and not test.schedule:
         return with_maintenance(_application_plan(test), test)
     return with_maintenance(with_connection_errors(_standard_plan(test), test), test)
 

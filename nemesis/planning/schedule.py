@@ -21,6 +21,7 @@ from msgspec.structs import replace
 from splitbrain.errors import UsageError
 from splitbrain.support.units import MILLISECOND
 from splitbrain.systems.system import FaultModel
+from splitbrain.systems.traits import serves_during_faults
 
 from ..family import FAMILIES, KILLS, PERMANENT, Family
 from ..fault import Fault, Trigger
@@ -206,7 +207,7 @@ def _schedule(run: ScheduleContext, names: Sequence[str], swarm: bool, random: R
 
 
 def _late_response_share(run: ScheduleContext) -> float:
-    is_store_without_failover = run.model.failover == 0 and not run.model.application
+    is_store_without_failover = run.model.failover == 0 and serves_during_faults(run.model)
     return (
         LATE_RESPONSE_SHARE_WITHOUT_FAILOVER if run.version >= 7 and is_store_without_failover else LATE_RESPONSE_SHARE
     )

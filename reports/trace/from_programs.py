@@ -38,9 +38,9 @@ class Explained(NamedTuple):
     excerpt: tuple[Entry, ...] = ()
 
 
-def trace_of_programs(observed: ExternalTimeline, links: CutLinks, *, is_application: bool) -> Explained:
+def trace_of_programs(observed: ExternalTimeline, links: CutLinks, *, has_compound_operations: bool) -> Explained:
     """`links` has the directed links that each fault affects, by fault id."""
-    highlights, trails = _highlights(observed, links, is_application)
+    highlights, trails = _highlights(observed, links, has_compound_operations)
     builder = TraceBuilder(observed, highlights)
     trace = builder.trace()
     summary = summarize_trace(trace, EVENT_TYPES if observed.traffic.transfers else {}, MAX_EVENTS)
@@ -48,12 +48,12 @@ def trace_of_programs(observed: ExternalTimeline, links: CutLinks, *, is_applica
 
 
 def _highlights(
-    observed: ExternalTimeline, links: CutLinks, is_application: bool
+    observed: ExternalTimeline, links: CutLinks, has_compound_operations: bool
 ) -> tuple[Highlights, tuple[ValueFlow, ...]]:
     """Select the key events. For an invalid result, also trace its values through messages and files."""
     source = observed.failure and observed.failure.source
     culprit = observed.run.culprit
-    if isinstance(source, Finding) and (source.is_check or is_application):
+    if isinstance(source, Finding) and (source.is_check or has_compound_operations):
         highlights = check_highlights(observed, source) or Highlights(list(failure_events(observed)))
     elif stuck := stuck_request(observed):
         highlights = _liveness_highlights(observed, stuck)

@@ -12,7 +12,7 @@ from typing import Final
 from splitbrain.errors import ContractError, UsageError
 
 from ..database import ClientExited, Unknown
-from ..lab_code import solution_stack
+from ..framework import Framework
 from .channels import CHUNK_BYTES, RESPONSE_TIMEOUT_FRACTION, ProtocolChannel
 from .command import split_command
 from .fields import Fields
@@ -141,7 +141,7 @@ class _Program:
             )
 
     def _failure(self, request: str, seconds_left: float) -> Unknown | UsageError:
-        stack = solution_stack(text_of(self._errors), self._lab)
+        stack = Framework(self._lab.framework).solution_stack(text_of(self._errors)) if self._lab else ()
         output = " ".join(stack) or _excerpt(self._errors or self._partial_line or self._last_line)
         printed = f"; it printed {output!r}" if output else ""
         try:

@@ -14,7 +14,8 @@ from typing import Final
 from splitbrain.nemesis.family import BLOCKING_LINKS, DISK_FAULTS, FILE_ERRORS, KILLS, PACKETS
 from splitbrain.reports.model.caveat import Caveat
 from splitbrain.reports.model.reason_codes import DATA_OUTSIDE_DISK, SHARED_FILES, UNTRACKED_WRITES, InconclusiveReason
-from splitbrain.systems.groups import defines, is_declared_store
+from splitbrain.systems.groups import is_declared_store
+from splitbrain.systems.traits import has_verified_declaration, may_share_volumes
 
 from ...runtimes.file_usage import FileUsage, FileUse
 from .run_metrics import RunMetrics
@@ -24,7 +25,7 @@ NETWORK_FAULTS: Final = (*BLOCKING_LINKS, *PACKETS)
 
 def bypass_reason(run: RunMetrics) -> InconclusiveReason | None:
     """Return why the run is inconclusive, or None."""
-    if _is_application(run) and _uses_volumes(run.finished.runtime.files):
+    if may_share_volumes(run.system) and _uses_volumes(run.finished.runtime.files):
         return None  # Its services share volumes on purpose, and their other files may only be caches.
     shared = run.finished.runtime.files.shared
     # A declared store must replicate. An adapter's servers may share storage by design, but no partition splits that.
@@ -47,7 +48,7 @@ def bypass_caveats(run: RunMetrics) -> Iterator[Caveat]:
     targets = _disk_fault_targets(run)
     if run.test.plan and run.test.plan.aim:  # Crash points, too, exist only on the disk.
         targets |= _targets(run, KILLS)
-    if files.shared and not _is_application(run):
+    if files.shared and not may_share_volumes(run.system):
         yield _shared_limit(run, files.shared)
     if unreached := [use for use in files.reread if use.server in targets and use.location != "disk"]:
         yield _disk_limit(run, unreached)
@@ -66,7 +67,7 @@ def _unreached_data(run: RunMetrics) -> Iterator[Sequence[FileUse]]:
             used = [use for use in files.synced if use.server == server]
         reached = [use for use in used if use.location == "disk"]
         unreached = [use for use in used if use.location != "disk"]
-        has_no_other_source = run.test.servers == 1 and not reached and not _is_application(run)
+        has_no_other_source = run.test.servers == 1 and not reached and not may_share_volumes(run.system)
         if unreached and (has_no_other_source or (_is_data(unreached) and not _is_data(reached))):
             yield unreached
 
@@ -103,12 +104,6 @@ def _targets(run: RunMetrics, families: Collection[str]) -> set[str]:
     return {server for effect in effects for server in effect.targets}
 
 
-def _is_application(run: RunMetrics) -> bool:
-    """Whether the system consists of services with their own checks. A primary with fixed backups does not."""
-    database = run.system.database
-    return run.system.fault_model.application and database is not None and defines(database, "checks")
-
-
 def _has_network_faults(run: RunMetrics) -> bool:
     return any(effect.started is not None and effect.family in NETWORK_FAULTS for effect in run.finished.effects)
 
@@ -139,7 +134,7 @@ def _best_example(uses: Iterable[FileUse]) -> FileUse:
 
 def _directory_name(run: RunMetrics) -> str:
     """Return the term by which the user knows the simulated disk."""
-    if _is_application(run):
+    if may_share_volumes(run.system):
         return "a volume that only this server uses, or in the server's directory"
-    has_fields = is_declared_store(run.system.database) and not run.system.lab
+    has_fields = is_declared_store(run.system.database) and not has_verified_declaration(run.system)
     return "{directory}" if has_fields else "the server's working directory"

@@ -14,6 +14,7 @@ from splitbrain.reports.formatting.text import duration, pluralize
 from splitbrain.reports.model.caveat import Caveat
 from splitbrain.reports.model.reason_codes import UNREAD_SERVERS
 from splitbrain.systems.groups import is_declared_store, reports_roles
+from splitbrain.systems.traits import has_verified_declaration, untested_parts
 
 from ...definition.catalogue import bundled
 from .bypassed_faults import bypass_caveats
@@ -37,7 +38,7 @@ def caveats_of(run: RunMetrics, verdicts: Sequence[Verdict]) -> tuple[Caveat, ..
             UNREAD_SERVERS: unread_servers(run),
         }
     texts["random-target"] = _random_targets(run)
-    if run.system.lab and (parts := " and ".join(run.system.lab.unfinished)):
+    if parts := " and ".join(untested_parts(run.system)):
         texts["unfinished-lab"] = f"not tested: {parts}; once written, remove each from UNFINISHED in the declaration"
     if exchanges := run.finished.summary.exchanges:
         from .responses.ambiguities import discarded_acknowledgement_caveat  # Only declared stores need it.
@@ -171,7 +172,7 @@ def _failed_final_requests(run: RunMetrics) -> str:
 def _lacks_roles(run: RunMetrics) -> bool:
     """Whether the user's own adapter starts several servers, and their leader was neither reported nor inferred."""
     test, system = run.test, run.system
-    is_users_adapter = system.cluster is None and system.lab is None and not bundled(test.system)
+    is_users_adapter = system.cluster is None and not has_verified_declaration(system) and not bundled(test.system)
     if system.database is None or not is_users_adapter or run.leaders.failovers is not None:
         return False
     return test.servers > 1 and system.fault_model.failover != 0 and not reports_roles(system.database)

@@ -24,6 +24,7 @@ from splitbrain.reports.formatting.text import duration, pluralize
 from splitbrain.reports.metrics.fault_phase import SLICE_COUNT, count_by_slice
 from splitbrain.reports.model.reason_codes import UNREAD_SERVERS, InconclusiveReason
 from splitbrain.reports.model.record import Grade
+from splitbrain.systems.traits import has_compound_operations, has_verified_declaration, serves_during_faults
 
 from .fault_coverage import is_any_tested
 from .replica_reads import too_few_readers
@@ -85,8 +86,8 @@ def ineffective_faults_reason(
 def _reasons(run: RunMetrics) -> Iterator[InconclusiveReason]:
     finished = run.finished
     healed_at = finished.summary.healed_at
-    is_application = run.system.fault_model.application
-    must_serve_until = None if is_application else healed_at  # None disables the rule on success under faults.
+    must_serve = serves_during_faults(run.system.fault_model)
+    must_serve_until = healed_at if must_serve else None  # None disables the rule on success under faults.
     if fault_reason := ineffective_faults_reason(finished.history, finished.faults, finished.effects, must_serve_until):
         yield fault_reason
     if healed_at is None or run.has_fixed_requests:
@@ -94,7 +95,7 @@ def _reasons(run: RunMetrics) -> Iterator[InconclusiveReason]:
     # The test asked for thread suspensions ("stalls"), but none occurred.
     if not finished.faults and (run.test.faults == "stall" or (run.test.plan and run.test.plan.stalls)):
         yield InconclusiveReason(NO_STALL, "no-thread-suspended", "inert")
-    rules = APPLICATION_RULES if is_application else RULES
+    rules = RULES if must_serve else RECOVERY_RULES
     for grade, code, rule in rules:
         if sentence := rule(run):
             yield InconclusiveReason(sentence, code, grade)
@@ -129,7 +130,7 @@ def no_write_before_recovery(run: RunMetrics) -> str:
     before_heal = [op for op in run.operations if op.invoked < run.faults_end]
     count_text = pluralize(len(before_heal), "operation")
     advice = "give the run more --time"
-    if before_heal and all(op.outcome == "fail" for op in before_heal) and not run.system.lab:
+    if before_heal and all(op.outcome == "fail" for op in before_heal) and not has_verified_declaration(run.system):
         advice = f"all were refused; if the system starts slowly, let its adapter wait with `ready`, or {advice}"
     since = ", not counting the warm-up" if run.finished.summary.has_extra_warm_up else ""
     return f"no write was acknowledged before the faults ended ({count_text} until then{since}): {advice}"
@@ -163,7 +164,7 @@ def stopped_serving(run: RunMetrics) -> str:
         return ""
     unserved_count = sum(1 for _ in takewhile(lambda op: op.outcome != "ok", reversed(run.operations)))
     advice = "see the server logs"
-    if run.effective_faults and not run.system.lab:
+    if run.effective_faults and not has_verified_declaration(run.system):
         advice += "; if they need more time to recover, set `liveness`, or raise --timeout"
     return (
         f"the system stopped serving, and none of the last {pluralize(unserved_count, 'operation')} succeeded: {advice}"
@@ -230,7 +231,7 @@ def no_fault_tested(run: RunMetrics) -> str:
         ]
     operations = run.finished.history.operations
     succeeded = [op for op in operations if op.outcome == "ok"]
-    starts = [start for start, _ in spans] if run.system.fault_model.application else []
+    starts = [start for start, _ in spans] if has_compound_operations(run.system.fault_model) else []
     if any(op.invoked < start < (op.completed or 0) for start in starts for op in succeeded):
         return ""  # An application's operation may be a whole test, so it is enough that it survived a fault.
     # A fault during the first startup precedes the history, so any success shows that the server recovered from it.
@@ -265,7 +266,7 @@ RULES: Final[Sequence[tuple[Grade, str, Callable[[RunMetrics], str]]]] = (
     ("vacuous", "no-partition-tested", no_chance_of_split_brain),
 )
 """The rules as (grade, code, function). A function returns its reason or ""."""
-APPLICATION_RULES: Final[Sequence[tuple[Grade, str, Callable[[RunMetrics], str]]]] = (
+RECOVERY_RULES: Final[Sequence[tuple[Grade, str, Callable[[RunMetrics], str]]]] = (
     ("vacuous", "no-write", no_write),
     ("vacuous", "no-write-before-recovery", no_write_before_recovery),
     ("vacuous", "few-successes", little_work),
@@ -275,4 +276,4 @@ APPLICATION_RULES: Final[Sequence[tuple[Grade, str, Callable[[RunMetrics], str]]
     ("inert", "no-fault-effect", no_upgrade),
     ("vacuous", "no-fault-tested", no_fault_tested),
 )
-"""An application need not serve while its only database is away. Its runs test whether it recovers."""
+"""The rules for a system that need not serve during faults, such as an application whose only database is away."""

@@ -7,6 +7,7 @@ from splitbrain.checkers.data_types.durability import DurableWrites, durable_wri
 from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.family import PERMANENT
 from splitbrain.support.lists import listed
+from splitbrain.systems.traits import servers_are_replicas
 
 from ...definition.catalogue import STALE_READS, is_users
 from ...definition.client_servers import client_servers
@@ -57,7 +58,7 @@ def too_few_readers(run: RunMetrics) -> str:
 
 def _reads_each_replica(run: RunMetrics) -> bool:
     final = run.final_operations
-    if not final or is_users(run.test.workload) or run.system.fault_model.application:
+    if not final or is_users(run.test.workload) or not servers_are_replicas(run.system.fault_model):
         return False
     # The final reads of a convergent set or counter name their servers.
     names_servers = all(op.f == "read" and isinstance(op.input, str) and op.key is None for op in final)

@@ -7,6 +7,7 @@ from splitbrain.checkers.checker import model_in
 from splitbrain.histories.operation import Operation, Value
 from splitbrain.histories.transactions.step_lists import are_steps
 from splitbrain.systems.database import READS
+from splitbrain.systems.traits import has_verified_declaration
 
 from .run_metrics import RunMetrics
 from .writes import acknowledged_writes, is_write
@@ -19,7 +20,7 @@ def unread_keys(run: RunMetrics) -> str:
     final_reads = [op for op in run.final_operations if not is_write(op)]
     if keys := _keys_with_failed_reads(run, final_reads):
         subject = "" if keys == [None] else f" of {format_keys(keys)}"
-        advice = "" if run.system.lab else ", or raise `liveness` if recovery takes longer"
+        advice = "" if has_verified_declaration(run.system) else ", or raise `liveness` if recovery takes longer"
         return f"no final read{subject} succeeded, so a lost write would go unnoticed: see the server logs{advice}"
     if keys := _omitted_keys(run, final_reads):
         return (

@@ -13,6 +13,7 @@ from splitbrain.nemesis.fault import Unit
 from splitbrain.reports.formatting.text import duration, pluralize
 from splitbrain.support.lists import listed
 from splitbrain.support.units import SECOND
+from splitbrain.systems.traits import has_verified_declaration
 
 from .run_metrics import RunMetrics, span_of
 
@@ -26,11 +27,11 @@ class UnservedMajority(Struct, frozen=True):
     servers: tuple[str, ...]
     length: int
     operations: int
-    is_lab: bool
+    may_set_failover: bool
 
     @property
     def sentence(self) -> str:
-        advice = "" if self.is_lab else "; if an election may take that long, set `failover`"
+        advice = "; if an election may take that long, set `failover`" if self.may_set_failover else ""
         return (
             f"{listed(self.servers)} could reach each other, but served no client for {duration(self.length)} of "
             f"a partition ({pluralize(self.operations, 'operation')} tried): see their logs, "
@@ -59,7 +60,8 @@ def unserved_majority(run: RunMetrics) -> UnservedMajority | None:
         majority = _connected_majority(units[cut.unit], servers.names)
         is_long = stop - start > (run.system.fault_model.failover or DEFAULT_FAILOVER_NS)
         if majority and is_long and tried >= len(servers.names):
-            outages.append(UnservedMajority(majority, stop - start, tried, is_lab=run.system.lab is not None))
+            may_set_failover = not has_verified_declaration(run.system)
+            outages.append(UnservedMajority(majority, stop - start, tried, may_set_failover))
     return max(outages, key=lambda outage: outage.length, default=None)
 
 

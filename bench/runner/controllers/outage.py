@@ -106,9 +106,9 @@ class OutageController:
     """
 
     def __init__(
-        self, test: Test, plan: Sequence[Fault], outline: Outline, *, real_time: bool, is_lab: bool = False
+        self, test: Test, plan: Sequence[Fault], outline: Outline, *, real_time: bool, may_set_failover: bool = True
     ) -> None:
-        self._is_lab = is_lab
+        self._may_set_failover = may_set_failover
         self.current: Outage | None = None
         self.total_duration = 0
         self.finished_count = 0
@@ -314,9 +314,10 @@ class OutageController:
                 "seen; omit --time to let the run wait for the failover"
             )
         elif outage.by_roles:
-            advice = "" if self._is_lab else "; if the system needs longer, set `failover` to its failover time"
+            advice = "; if the system needs longer, set `failover` to its failover time"
             self.warnings.append(
-                f"no new leader appeared within {waited / SECOND:.3g} s after fault {unit} hit the leader{advice}"
+                f"no new leader appeared within {waited / SECOND:.3g} s after fault {unit} hit the leader"
+                + (advice if self._may_set_failover else "")
             )
 
 

@@ -29,6 +29,7 @@ from splitbrain.reports.model.record import Liveness
 from splitbrain.support.lists import listed
 from splitbrain.support.units import SECOND
 from splitbrain.systems.system import System
+from splitbrain.systems.traits import expects_patient_clients, has_verified_declaration, replaces_clients
 
 from ...checking.runs.unread_keys import format_keys
 from ...definition.catalogue import TESTS
@@ -97,8 +98,8 @@ class Recovery:
         self._stops_when_stuck = (
             test.rules.ends_stuck_recovery and system.fault_model.foreign and self.promised is not None
         )
-        self._is_lab = system.lab is not None
-        self._replaces_lab_clients = system.lab is not None and system.lab.replaces_clients
+        self._may_choose_workload = not has_verified_declaration(system)
+        self._replaces_patient_clients = expects_patient_clients(system) and replaces_clients(system)
         self._first_unfinished_at = NEVER
         self._slow = _only_final(calls) if test.requests else set()
         self._key_reads = key_reads if test.rules.reads_every_key and not test.requests else ()
@@ -237,7 +238,7 @@ class Recovery:
             reason = writes.reason
         else:
             return None
-        if self._replaces_lab_clients and since is not None and self._first_unfinished_at <= since:
+        if self._replaces_patient_clients and since is not None and self._first_unfinished_at <= since:
             notes.append(REPLACED_CLIENTS)
         return Liveness(
             promised=True,
@@ -257,7 +258,7 @@ class Recovery:
         if not self.succeeded_functions and not is_shrunk:
             yield "no operation ever succeeded"
         elif unserved:
-            advice = "" if self._is_lab else " (if that is unsupported, choose another --workload)"
+            advice = " (if that is unsupported, choose another --workload)" if self._may_choose_workload else ""
             yield f"no {' or '.join(unserved)} ever succeeded{advice}"
         elif self._keyed is not None and probes.has_passed_any and None not in probes.missed_keys:
             yield f"affected {format_keys(list(probes.missed_keys))}"

@@ -72,10 +72,12 @@ class FirstSuccessWarmUp(WarmUp):
 
     is_extra = False
 
-    def __init__(self, requests: Generator, timeout: int, time_limit: int, is_application: bool = False) -> None:
+    def __init__(
+        self, requests: Generator, timeout: int, time_limit: int, has_compound_operations: bool = False
+    ) -> None:
         self._requests = requests
-        self._backs_off = is_application
-        self._advice = SEE_LOGS if is_application else SLOW_CLUSTER
+        self._backs_off = has_compound_operations
+        self._advice = SEE_LOGS if has_compound_operations else SLOW_CLUSTER
         self._timeout = timeout
         self._time_limit = time_limit
         self._deadline: int | None = None

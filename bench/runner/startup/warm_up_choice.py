@@ -8,6 +8,7 @@ from splitbrain.systems.database import Adapter
 from splitbrain.systems.stores.adapter import StoreAdapter
 from splitbrain.systems.stores.exchange import Exchange
 from splitbrain.systems.system import System
+from splitbrain.systems.traits import has_compound_operations, has_verified_declaration
 
 from ...definition.catalogue import TESTS, is_users
 from ...definition.test import Test
@@ -43,12 +44,12 @@ def warm_up(
     one_try = 0 if test.workload == TESTS else test.timeout  # A test program's timeout only guards against a hang.
     time_limit = max(declared_limit or FIRST_SUCCESS_TIMEOUT_NS, promised or 0, one_try)
     if is_users(test.workload):  # a user-defined workload; `calls.faults` is its main request generator
-        return FirstSuccessWarmUp(calls.faults, test.timeout, time_limit, system.fault_model.application)
+        return FirstSuccessWarmUp(calls.faults, test.timeout, time_limit, has_compound_operations(system.fault_model))
     if not calls.probes:
         return None
     per_kind = declared_limit or PER_KIND_TIMEOUT_NS
     if isinstance(system.database, StoreAdapter):
         client = system.database.client
-        warm_up_class = StoreWarmUp if system.lab is None else LabWarmUp
+        warm_up_class = LabWarmUp if has_verified_declaration(system) else StoreWarmUp
         return warm_up_class(test, workload, calls.probes, promised, time_limit, per_kind, exchanges, client)
     return ProbeWarmUp(test, workload, calls.probes, promised, time_limit, per_kind)

@@ -64,7 +64,7 @@ class CrashReporter:
         At the first start, that error blames the setup. A panic in a lab's solution is reported as a crash instead.
         """
         code, since = server.crash_exit_code, server.log_start_offset
-        if code is not None and not is_healing and has_failed_in_solution(server.log, since, server.lab):
+        if code is not None and not is_healing and has_failed_in_solution(server.log, since, server.framework):
             self.check(server)
             return
         origin = Origin(CRASH, error="not ready") if code is None else origin_of_exit(code, server.log, since)

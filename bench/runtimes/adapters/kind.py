@@ -26,6 +26,7 @@ from splitbrain.systems.admin import operations_of
 from splitbrain.systems.database import programs_of, supports_membership_changes
 from splitbrain.systems.groups import adapters_in
 from splitbrain.systems.system import FaultModel, System
+from splitbrain.systems.traits import has_compound_operations
 
 from ...definition.network_names import FAULTS_BY_NETWORK, NETWORKS
 from ...definition.test import Test
@@ -237,7 +238,7 @@ def _open_simulated(config: RuntimeConfig) -> AbstractContextManager[Runtime]:
     if has_containers and best_isolation() != "namespaces" and not tracer_unavailable_reason():
         raise UsageError(namespaces_required("a Compose application"))
     # `runs_as_docker` is false only in replays of earlier releases.
-    if config.system.fault_model.application and config.test.rules.runs_as_docker:
+    if has_compound_operations(config.system.fault_model) and config.test.rules.runs_as_docker:
         from .application_runtime import ApplicationRuntime  # It needs Linux, and loads the decoders.
 
         return ApplicationRuntime(config)

@@ -5,6 +5,7 @@ from collections.abc import Callable, Collection
 from msgspec.structs import replace
 
 from splitbrain.reports.model.record import Finding
+from splitbrain.systems.traits import partitions_reject
 
 from ..actions import Action, Arm, Inject, PacketArrived, RuntimeEventQueue
 from ..assertions.collector import Collector
@@ -30,8 +31,7 @@ class LabHosts:
         self._assertions = assertions
         self._events = events
         self._on_change = on_change
-        lab = backend.config.system.lab
-        self._partitions_reject = bool(lab and lab.partitions_reject) and backend.simulator is not None
+        self._partitions_reject = partitions_reject(backend.config.system) and backend.simulator is not None
         assertions.on_role = self._set_role
 
     def adapted(self, action: Action) -> Action:

@@ -20,4 +20,4 @@ def log_tail(server: Server) -> str:
 
 
 def last_log_lines(server: Server) -> tuple[str, ...]:
-    return error_and_tail_lines(server.log, server.log_start_offset, server.lab)
+    return error_and_tail_lines(server.log, server.log_start_offset, server.framework)

@@ -34,6 +34,7 @@ from splitbrain.systems.admin import ignored_mapping_warning
 from splitbrain.systems.database import READS, Check, Site, supports_membership_changes
 from splitbrain.systems.groups import defines, is_declared_store
 from splitbrain.systems.stores.adapter import has_process_client, may_contact_any_server, shell_syntax_warning
+from splitbrain.systems.traits import clients_choose_server, framework_of, replaces_clients
 
 from ...definition.catalogue import STALE_READS, bundled
 from ..actions import (
@@ -196,7 +197,8 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         """The threads that have only read since their last new connection."""
         self._last_fault_time = 0
         self._coverage_warnings: tuple[str, ...] = ()
-        self._infers_leader = test.rules.infers_leader and is_declared_store(database) and system.lab is None
+        knows_responders = is_declared_store(database) and not clients_choose_server(system)
+        self._infers_leader = test.rules.infers_leader and knows_responders
         inference = LeaderInference(self._contacts.values(), self._injector.effects.values())
         self._inbox = Inbox(
             timers,
@@ -209,7 +211,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             self._served,
             InferredRoles(inference, self._servers, self._recorder) if self._infers_leader else None,
         )
-        self._lab = LabHosts(backend, self._servers.values(), self._assertions, self._events, self._inbox.post)
+        self._lab_hosts = LabHosts(backend, self._servers.values(), self._assertions, self._events, self._inbox.post)
         self._beyond_tolerance = test.beyond_tolerance  # Whether faults may exceed what the system tolerates.
         self._is_healed = False
         """Whether fault injection has ended."""
@@ -279,7 +281,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         if isinstance(action, Invoke) and self._reads_own_server and self._is_healed:
             self._return_to_own_server(action)
         with self._backend.mask.errors():
-            super().perform(self._lab.adapted(action))
+            super().perform(self._lab_hosts.adapted(action))
         if isinstance(action, Invoke):
             self._inbox.record_invocation(self._clients[action.thread], action.op)
 
@@ -298,7 +300,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
     def _listen(self, count: PacketCount) -> None:
         count.servers = self._servers
         self._backend.listen(count, lambda: self._events.append(PacketArrived()))
-        self._lab.wakes_runner = True
+        self._lab_hosts.wakes_runner = True
 
     def _heal(self) -> None:
         """End all faults. Reassign the clients of servers that stay down, unless the test is beyond tolerance."""
@@ -429,7 +431,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         with mask.errors():
             failed = self._run_checks(self._database.checks())
             diverged = self._final_checks.check_convergence(sorted(self._inbox.keys))
-            blocked = self._lab.blocked_calls() if self._is_healed and not self._crashes.has_crashed else ()
+            blocked = self._lab_hosts.blocked_calls() if self._is_healed and not self._crashes.has_crashed else ()
             return mask.apply((*failed, *diverged, *blocked))
 
     def _run_checks(self, checks: Sequence[Check]) -> tuple[Finding, ...]:
@@ -474,7 +476,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         log = (self._logs or self._workspace.path) / f"{quote(site.name, safe='')}.log"
         server = self._backend.server(site, log, self._assertions.deliver_from(site.name))
         server.upgrade_binaries = upgrade_binaries
-        server.lab = self._backend.config.system.lab
+        server.framework = framework_of(self._backend.config.system)
         if self._backend.config.test.rules.notices_exits_at_once:
             server.on_exit = lambda: self._inbox.post(lambda: self._crashes.check(server))
         return server
@@ -485,8 +487,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
 
         backend = self._backend
         timers = self._timers if backend.reuses_workers else None
-        lab = backend.config.system.lab
-        client_class = Client if lab is None or lab.replaces_clients else PersistentClient
+        client_class = Client if replaces_clients(backend.config.system) else PersistentClient
         return client_class(
             name, backend.launcher, backend.worker_location(name), contact, backend.mailbox, self._recorder, timers
         )

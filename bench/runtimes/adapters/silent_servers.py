@@ -41,7 +41,7 @@ def silence_warning(
     began: int,
     sockets: Mapping[str, OtherSockets],
     *,
-    is_lab: bool,
+    has_verified_addresses: bool,
 ) -> str:
     """Return a warning that lists the servers without peer traffic and the addresses that did not respond, or "".
 
@@ -59,7 +59,7 @@ def silence_warning(
     when = " after startup" if any(last_traffic[name] >= 0 for name in silent) else ""
     attempts = [_describe_attempts(server, routes) for server, routes in failed_routes.items()]
     observation = "; ".join((f"{', '.join(silent)} exchanged nothing with another server{when}", *attempts))
-    if is_lab:  # The kit has set the addresses.
+    if has_verified_addresses:
         return observation
     tried_own_loopback = any(
         route.target == server and route.address.startswith("127.")

@@ -31,6 +31,7 @@ from splitbrain.support.units import SECOND
 from splitbrain.systems.database import Site
 from splitbrain.systems.random_streams import derive, stream
 from splitbrain.systems.stores.adapter import clears_environment, is_sans_io
+from splitbrain.systems.traits import has_verified_declaration
 
 from ...definition.catalogue import TESTS
 from ..actions import Completed
@@ -235,9 +236,9 @@ class SimulatedBackend(Backend):
         sockets = {name: self._simulation.tracer.other_sockets(number) for name, number in machines.items()}
         groups = self.config.deployment.groups
         self._network_bypass = bypass_warning(sockets)
-        is_lab = self.config.system.lab is not None
+        is_verified = has_verified_declaration(self.config.system)
         return self._network_bypass or silence_warning(
-            self.network.contacts, machines, groups, origin, sockets, is_lab=is_lab
+            self.network.contacts, machines, groups, origin, sockets, has_verified_addresses=is_verified
         )
 
     def extend_record(self, record: RuntimeRecord) -> RuntimeRecord:
@@ -283,8 +284,8 @@ class SimulatedBackend(Backend):
 
     def _clients_inherit_environment(self) -> bool:
         """Whether any of the user's client code sees the caller's variables. An application's tests have their own."""
-        is_application = self.config.test.workload == TESTS
-        return not (is_application or is_sans_io(self.database) or clears_environment(self.database))
+        runs_test_programs = self.config.test.workload == TESTS
+        return not (runs_test_programs or is_sans_io(self.database) or clears_environment(self.database))
 
     def _register_host_names(self) -> None:
         """Register host names. A group's host names resolve to all its servers.

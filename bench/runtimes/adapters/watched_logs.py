@@ -6,6 +6,7 @@ from functools import partial
 
 from splitbrain.nemesis.injection.injector import FaultInjector
 from splitbrain.systems.log_patterns import LogPatterns, patterns_in_options
+from splitbrain.systems.traits import declaring_function, framework_of
 
 from ...definition.catalogue import bundled
 from ..crashes.watcher import LogWatcher
@@ -21,7 +22,7 @@ def watch_logs(backend: Backend, servers: Iterable[Server], injector: FaultInjec
         lambda: clock.origin + clock.now,  # `now` alone is reset to 0 after the startup.
         injector.exit_ignore_reason,
         is_simulated=backend.simulator is not None,
-        lab=config.system.lab,
+        framework=framework_of(config.system),
     )
     if not config.test.rules.scans_logs:
         return watcher
@@ -38,7 +39,9 @@ def _patterns_of(server: Server, config: RuntimeConfig) -> LogPatterns:
         patterns += server.adapter._log_patterns(server.site)
     if bundled(config.test.system):  # The user cannot edit its adapter.
         return replace(patterns, advice="")
-    return replace(patterns, advice="add ignore_in_log=[r'PATTERN'] to lab()") if config.system.lab else patterns
+    if function := declaring_function(config.system):
+        return replace(patterns, advice=f"add ignore_in_log=[r'PATTERN'] to {function}")
+    return patterns
 
 
 def _may_exit(server: Server) -> bool:

@@ -28,8 +28,7 @@ from splitbrain.reports.formatting.text import encodable
 from splitbrain.reports.model.origin import CRASH, Origin, exit_name
 from splitbrain.support.tracebacks import file_of, first_cause, line_of, own_frames, path_of
 from splitbrain.support.units import SECOND
-from splitbrain.systems.course_lab import CourseLab
-from splitbrain.systems.lab_code import has_solution_frame, solution_stack
+from splitbrain.systems.framework import Framework
 
 from ..actions import Crashed
 from .logged_tracebacks import traceback_ending_at, without_group_margin
@@ -142,13 +141,13 @@ def error_and_tail_of(log: Path, since: int = 0) -> str:
     return quoted_log(error_and_tail_lines(log, since))
 
 
-def error_and_tail_lines(log: Path, since: int = 0, lab: CourseLab | None = None) -> tuple[str, ...]:
+def error_and_tail_lines(log: Path, since: int = 0, framework: Framework | None = None) -> tuple[str, ...]:
     """Return the last lines of a log, preceded by its last error if a long stack trace has pushed that out.
 
-    Both are shown, because a server also logs errors that it survives. For a `lab`, return the solution's part of a
-    stack trace instead, because its last lines are all in the kit.
+    Both are shown, because a server also logs errors that it survives. With a `framework`, return the solution's part
+    of a stack trace instead, because its last lines are all in the framework.
     """
-    if lab is not None and (stack := solution_stack(_read_end(log, since) or "", lab)):
+    if framework is not None and (stack := framework.solution_stack(_read_end(log, since) or "")):
         return stack
     error = error_in(log, since)
     tail = tail_lines(log, since)
@@ -158,8 +157,8 @@ def error_and_tail_lines(log: Path, since: int = 0, lab: CourseLab | None = None
     return (error, "…", *tail)
 
 
-def has_failed_in_solution(log: Path, since: int, lab: CourseLab | None) -> bool:
-    return lab is not None and has_solution_frame(_read_end(log, since) or "", lab)
+def has_failed_in_solution(log: Path, since: int, framework: Framework | None) -> bool:
+    return framework is not None and framework.has_solution_frame(_read_end(log, since) or "")
 
 
 def error_or_tail_of(log: Path) -> str:

@@ -17,8 +17,7 @@ from typing import Final, NamedTuple, Protocol
 
 from splitbrain.reports.model.origin import Origin
 from splitbrain.support.units import SECOND
-from splitbrain.systems.course_lab import CourseLab
-from splitbrain.systems.lab_code import is_framework
+from splitbrain.systems.framework import Framework
 from splitbrain.systems.log_patterns import IGNORE_IN_LOG, LogPatterns
 
 from ..actions import Crashed, RuntimeEvent
@@ -93,12 +92,12 @@ class LogWatcher:
         excuse_for: Callable[[str], str],
         *,
         is_simulated: bool,
-        lab: CourseLab | None = None,
+        framework: Framework | None = None,
     ) -> None:
         self._now = now
         self._excuse_for = excuse_for
         self._is_simulated = is_simulated
-        self._lab = lab
+        self._framework = framework
         self._servers: dict[str, _Watched] = {}
         self._advice: dict[str, str] = {}
         """The warning for each suggested setting."""
@@ -209,11 +208,11 @@ class LogWatcher:
 
     def _without_framework(self, report: Report) -> Report:
         """Treat the code of a course's framework as part of the runtime."""
-        if self._lab is None:
+        if (framework := self._framework) is None:
             return report
         stacks = []
         for stack in report.stacks:
-            frames = [f._replace(owner=Owner.RUNTIME) if is_framework(f.path, self._lab) else f for f in stack.frames]
+            frames = [f._replace(owner=Owner.RUNTIME) if framework.contains(f.path) else f for f in stack.frames]
             stacks.append(stack._replace(frames=frames))
         return replace(report, stacks=stacks)
 

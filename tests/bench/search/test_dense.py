@@ -8,7 +8,7 @@ from pathlib import Path
 import msgspec
 import pytest
 from msgspec.structs import replace
-from third_party_data import DATA
+from third_party_data import SERVERS, require
 
 from splitbrain import Test, run
 from splitbrain.bench.campaign.execution.job import Job, run_job
@@ -23,7 +23,7 @@ from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.search_cost import SearchCost
 from splitbrain.reports.model.pass_rule import permits_pass
 
-MORERAFT = DATA.parent / "trials/search/moreraft.py"
+MORERAFT = SERVERS / "moreraft.py"
 BROKEN = Test("paxos", bug="ignores-votes", servers=3, fail_on="linearizable", seed=1)
 
 
@@ -127,15 +127,14 @@ def test_the_summary_counts_the_same_steps_with_any_number_of_workers(cli):
 
 @pytest.mark.slow
 @pytest.mark.long
-@pytest.mark.skipif(not MORERAFT.exists(), reason=f"no {MORERAFT}")
 class TestDeepRaftBugs:
     @pytest.mark.parametrize("bug", ["figure-8", "old-vote", "empty-log-term", "vote-in-memory"])
     def test_walks_find_the_bug(self, bug):
-        tests = (Test(str(MORERAFT), bug=bug, seed=seed) for seed in range(40))
+        tests = (Test(str(require(MORERAFT)), bug=bug, seed=seed) for seed in range(40))
         assert any("linearizable" in dense_job(test)[0].found_by for test in tests)
 
     def test_a_campaign_measures_the_failure_rate_with_new_walks(self, tmp_path, cli):
-        cli("campaign --bug figure-8 --seeds 50 --seed 1 --no-shrink", MORERAFT, expect=1)
+        cli("campaign --bug figure-8 --seeds 50 --seed 1 --no-shrink", require(MORERAFT), expect=1)
         rows = [
             json.loads(line) for path in tmp_path.glob("runs/*/repeats.jsonl") for line in path.read_text().splitlines()
         ]

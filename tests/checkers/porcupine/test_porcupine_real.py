@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 import pytest
-from third_party_data import DATA, skip_reason
+from third_party_data import DATA, require
 
 from splitbrain.checkers.porcupine import (
     Event,
@@ -22,13 +22,8 @@ FOLDER = DATA / "porcupine"
 
 def expected_verdicts() -> list[tuple[str, str]]:
     index = FOLDER / "INDEX.tsv"
-    if not index.exists():
-        return []
-    rows = [line.split("\t") for line in index.read_text().splitlines()[1:]]
+    rows = [line.split("\t") for line in require(index).read_text().splitlines()[1:]]
     return [(row[0], row[1]) for row in rows]
-
-
-pytestmark = pytest.mark.skipif(not expected_verdicts(), reason=skip_reason(FOLDER))
 
 
 def cas_register_step(state: Any, input: Any, output: Any) -> tuple[bool, Any]:

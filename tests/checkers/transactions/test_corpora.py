@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 from oracles.every_order import Txn, history_of
-from third_party_data import TRANSACTIONS, skip_reason
+from third_party_data import TRANSACTIONS, require
 
 from splitbrain.checkers.transactions import judge, level_named, transactions_of
 from splitbrain.histories.history import History
@@ -23,7 +23,7 @@ NAMES = {
 }
 """Our names for the levels of AWDIT and dbcop, which always keep the order of sessions."""
 
-pytestmark = pytest.mark.skipif(not TRANSACTIONS.is_dir(), reason=skip_reason(TRANSACTIONS))
+require(TRANSACTIONS)
 
 
 def verdicts(history: History) -> dict[str, str]:

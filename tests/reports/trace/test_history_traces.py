@@ -200,5 +200,5 @@ def test_a_suspended_read_is_shown_even_outside_the_counterexample() -> None:
     history = build([writes[0], reads[0], writes[1], reads[1]], nemesis=during("stall", 11, 40, "n1"))
     run = CheckedRun(record(findings=()), history, [invalid_verdict(history, "stale read", [0, 2, 3])])
     faults = injected_faults(history, [Effect(unit=0, family="stall")], localized_ids=[0])
-    trace = trace_of_programs(ExternalTimeline(run, faults), {}, is_application=False).trace
+    trace = trace_of_programs(ExternalTimeline(run, faults), {}, has_compound_operations=False).trace
     assert [each.operation for each in trace.key_events] == [0, 0, 1, None, 2, 2, None, 1, 3, 3]

@@ -4,14 +4,14 @@ import subprocess
 from shutil import copy
 
 import pytest
-from third_party_data import DATA
+from third_party_data import SERVERS, require
 from traced import needs_tracer
 
 from splitbrain import Fault, run
 
 pytestmark = [needs_tracer, pytest.mark.slow]
 
-RAFT = DATA.parent / "trials" / "newcomer"
+RAFT = SERVERS / "newcomer"
 PAUSES = [Fault(family="pause", on="leader", at=f"{at}ms", lasts="30ms") for at in (100, 400, 700)]
 
 
@@ -36,9 +36,8 @@ def test_without_a_known_leader_the_run_has_a_caveat(options):
 
 
 @pytest.mark.long
-@pytest.mark.skipif(not RAFT.exists(), reason=f"no Raft server in {RAFT}")
 def test_isolating_the_leader_of_raft_always_causes_a_failover(tmp_path):
-    subprocess.run(["cc", "-O1", "-w", "-o", tmp_path / "kvd", RAFT / "kvd.c"], check=True)
+    subprocess.run(["cc", "-O1", "-w", "-o", tmp_path / "kvd", require(RAFT / "kvd.c")], check=True)
     declaration = copy(RAFT / "kv.py", tmp_path / "newcomer_raft.py")
     isolation = Fault(family="partition", shape="isolate", on="leader", at="200ms", lasts="2s")
     for seed in range(9):

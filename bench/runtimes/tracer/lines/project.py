@@ -9,8 +9,7 @@ from typing import Final
 
 from splitbrain.reports.formatting.text import encodable
 from splitbrain.reports.traffic.execution import SourceFile
-from splitbrain.systems.course_lab import CourseLab
-from splitbrain.systems.lab_code import is_framework
+from splitbrain.systems.framework import Framework
 
 MAX_FILE_BYTES: Final = 4 << 20
 
@@ -27,11 +26,11 @@ _GO_MODULE: Final = re.compile(r'^module\s+"?([^\s"]+)', re.MULTILINE)
 class Project:
     """Without a `root`, every source file belongs to the project, except for libraries and generated code.
 
-    The framework of a course `lab` counts as a library.
+    A `framework` counts as a library.
     """
 
-    def __init__(self, root: Path | None, lab: CourseLab | None = None) -> None:
-        self._lab = lab
+    def __init__(self, root: Path | None, framework: Framework | None = None) -> None:
+        self._framework = framework or Framework()
         self._root = root
         self._files: dict[tuple[str, str], SourceFile | None] = {}
         self._directories: dict[str, dict[Path, str]] = {}
@@ -49,7 +48,7 @@ class Project:
         return self._files[path, program]
 
     def _read(self, path: str, program: str) -> SourceFile | None:
-        if not is_project_path(path) or is_framework(path, self._lab):
+        if not is_project_path(path) or self._framework.contains(path):
             return None
         is_here = os.path.isabs(path) and os.path.isfile(path)
         file = Path(path) if is_here else self._relocated(Path(path), program)

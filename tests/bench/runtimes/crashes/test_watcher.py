@@ -8,7 +8,7 @@ import pytest
 from splitbrain import Adapter, Http, UsageError, external, store
 from splitbrain.bench.runtimes.actions import Crashed
 from splitbrain.bench.runtimes.crashes.watcher import MAX_REPORTS, SETTLE_NS, LogWatcher
-from splitbrain.systems.course_lab import CourseLab
+from splitbrain.systems.framework import Framework
 from splitbrain.systems.log_patterns import log_patterns, patterns_in_options
 
 CAPTURED = Path(__file__).with_name("captured")
@@ -29,8 +29,8 @@ class Server:
     excuse: str = ""
     may_exit: bool = False
 
-    def watch(self, fail_on_log=(), ignore_in_log=(), lab=None) -> LogWatcher:
-        self.watcher = LogWatcher(lambda: self.now, lambda _: self.excuse, is_simulated=True, lab=lab)
+    def watch(self, fail_on_log=(), ignore_in_log=(), framework=None) -> LogWatcher:
+        self.watcher = LogWatcher(lambda: self.now, lambda _: self.excuse, is_simulated=True, framework=framework)
         self.watcher.watch(self, log_patterns(fail_on_log, ignore_in_log), self.log.parent, lambda: self.may_exit)
         return self.watcher
 
@@ -133,7 +133,7 @@ def test_a_log_file_is_followed_through_rotation_and_truncation(server):
 
 
 def test_a_labs_framework_is_not_blamed(server):
-    server.watch(lab=CourseLab(framework=("labrpc/*",)))
+    server.watch(framework=Framework(("labrpc/*",)))
     server.write(PANIC.replace("/src/app.go:17", "/src/labrpc/labrpc.go:17"))
     assert [event.origin.line for event in server.settle()] == [41]
 

@@ -1,0 +1,74 @@
+"""The properties in which systems differ, each named for the reason why the core needs it.
+
+The core asks for one of these, and never whether a system is a course lab or an application (tests/test_layout.py).
+They are functions, because a member of `System` or `FaultModel` would become a part of the public API.
+"""
+
+from .framework import Framework
+from .groups import defines
+from .system import FaultModel, System
+
+
+def has_verified_declaration(system: System) -> bool:
+    """Whether the declaration and the client are known to be right, so that no message advises changing them."""
+    return system.lab is not None
+
+
+def declaring_function(system: System) -> str:
+    """The function that the user declares the system with, if a kit wraps `store`. Otherwise ""."""
+    return "" if system.lab is None else "lab()"
+
+
+def untested_parts(system: System) -> tuple[str, ...]:
+    """The parts that the user has declared unfinished, such as "snapshots"."""
+    return () if system.lab is None else system.lab.unfinished
+
+
+def framework_of(system: System) -> Framework | None:
+    """The code that hosts the user's own, and that reports leave out."""
+    return None if system.lab is None else Framework(system.lab.framework)
+
+
+def clients_choose_server(system: System) -> bool:
+    """Whether each client finds a server and retries by itself, so that a request cannot target or reveal a server."""
+    return system.lab is not None
+
+
+def expects_patient_clients(system: System) -> bool:
+    """Whether the system was written for clients that never give up."""
+    return system.lab is not None
+
+
+def replaces_clients(system: System) -> bool:
+    """Whether a timeout ends the client. Otherwise it keeps retrying, and its next request waits."""
+    return system.lab is None or system.lab.replaces_clients
+
+
+def partitions_reject(system: System) -> bool:
+    """Whether every simulated partition rejects connections, instead of dropping their packets."""
+    return system.lab is not None and system.lab.partitions_reject
+
+
+def serves_during_faults(model: FaultModel) -> bool:
+    """Whether clients should be served while a server is down. Otherwise runs test recovery from long faults."""
+    return not model.application
+
+
+def servers_are_replicas(model: FaultModel) -> bool:
+    """Whether a client can read the same data from each server."""
+    return not model.application
+
+
+def has_compound_operations(model: FaultModel) -> bool:
+    """Whether an operation may pass through several services, or even be a whole test program."""
+    return model.application
+
+
+def has_service_faults(model: FaultModel) -> bool:
+    """Whether faults can target the requests between services, and redeploy one service at a time."""
+    return model.application and model.traced
+
+
+def may_share_volumes(system: System) -> bool:
+    """Whether the servers share files on purpose. Services with their own checks may; a primary and its backups not."""
+    return system.fault_model.application and system.database is not None and defines(system.database, "checks")
