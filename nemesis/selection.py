@@ -50,7 +50,7 @@ NONE = "none"
 DEMANDS = ("old-messages", "patient-clients", "between-writes", "away")
 """The fault types and patterns that test stronger guarantees (planning/demands.py). Planner 1's `swarm` omits them."""
 
-PLANNER = 10
+PLANNER = 11
 """The planner version. Increase it when a seed's faults change, and preserve the output of earlier versions."""
 
 
