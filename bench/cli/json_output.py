@@ -72,6 +72,7 @@ def run_document(test: Test, directory: Path | None, results: Results, smallest:
         **_files(directory, results),
         "violation": results.violation,
         "warnings": record.warnings,
+        "ignored_errors": record.ignored_errors,
         "caveats": record.caveats,
         "tested": record.tested,
         "assertions": record.assertions,

@@ -78,6 +78,4 @@ class IncidentLog:
         )
         self.crashes.append(crash)
         targets = (event.node,) if event.node else ()
-        self._journal.write(
-            NemesisEvent(what="crash", time=time, targets=targets, detail=released_wording(crash.sentence))
-        )
+        self._journal.write(NemesisEvent(what="crash", time=time, targets=targets, detail=crash.released_sentence))

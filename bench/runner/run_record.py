@@ -114,6 +114,7 @@ def record_of(
         cut_short=bool(run.interrupted),
         doubts=tuple(_doubts(run, decision, interrupted, checked)),
         ignored=ignored,
+        ignored_errors=run.runtime.ignored_errors,
         server_count=servers,
         reason_code=decision.code,
         unconfirmed_failure=decision.unconfirmed_failure,

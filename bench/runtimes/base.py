@@ -1,7 +1,7 @@
 """The base class of all runtimes, which dispatches the runner's actions (actions.py) to clients and the injector."""
 
 from collections.abc import Sequence
-from typing import Generic, Protocol, TypeVar
+from typing import TYPE_CHECKING, Generic, Protocol, TypeVar
 
 from splitbrain.histories.event import Invocation
 from splitbrain.nemesis.fault import Effect
@@ -14,6 +14,9 @@ from splitbrain.nemesis.injection.thread_suspender import ThreadSuspender
 from .actions import Action, Arm, CountPackets, Crashed, Discard, Heal, Inject, Invoke, TrackCrashPoints, Undo
 from .activity import Activity
 from .assertions.collector import Collector
+
+if TYPE_CHECKING:
+    from .crashes.watcher import LogWatcher
 
 AnyInjector = TypeVar("AnyInjector", bound=Injector)
 
@@ -30,12 +33,13 @@ class BaseRuntime(Generic[AnyInjector]):
     """Executes the runner's actions. Subclasses start and monitor the nodes.
 
     A subclass sets `_injector`, and `_clients` with one client per runner thread. If its servers are programs, it also
-    sets `_assertions`.
+    sets `_assertions` and `_log_watcher`.
     """
 
     _injector: AnyInjector
     _clients: Sequence[Client]
     _assertions: Collector | None = None
+    _log_watcher: "LogWatcher | None" = None
 
     @property
     def has_broken_assertion(self) -> bool:
@@ -59,6 +63,8 @@ class BaseRuntime(Generic[AnyInjector]):
                 self._clients[action.thread].invoke(action.op)
             case Discard(thread):  # The client's operation has timed out.
                 self._injector.record_client_timeout()
+                if self._log_watcher is not None:
+                    self._log_watcher.record_client_timeout()
                 self._clients[thread].discard()
             case Inject(fault):
                 self._injector.inject(fault)

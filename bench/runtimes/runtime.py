@@ -17,6 +17,7 @@ from splitbrain.reports.events.schema import FinalState
 from splitbrain.reports.metrics.handlers import HandlerCoverage
 from splitbrain.reports.model.assertions import Assertion
 from splitbrain.reports.model.caveat import Caveat
+from splitbrain.reports.model.ignored_error import IgnoredError
 from splitbrain.reports.model.reason_codes import InconclusiveReason
 from splitbrain.reports.model.record import Doubt, Finding
 from splitbrain.reports.model.server_record import LogLine, RoleSpan, ServerRecord
@@ -77,6 +78,7 @@ class RuntimeRecord(Struct, frozen=True, kw_only=True):
     """Figures of the run with their names, in display order."""
     warnings: tuple[str, ...] = ()
     """Unexpected conditions to report to the user."""
+    ignored_errors: tuple[IgnoredError, ...] = ()
     inconclusive_reason: InconclusiveReason | None = None
     """Why the run cannot pass despite correct responses, as when a command fails."""
     doubts: tuple[Doubt, ...] = ()

@@ -19,7 +19,6 @@ from typing import Final, Literal, Protocol
 from splitbrain.checkers.models.stale_or_lost import LOST, STALE, UNDECIDED
 from splitbrain.checkers.verdict import Evidence, Validity, Verdict
 from splitbrain.compat import stored_text
-from splitbrain.compat.crash_wording import released_wording
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
 
@@ -105,6 +104,8 @@ class Failure:
 
     def has_key(self, key: str) -> bool:
         """Return whether a regression test that stores this key guards against the failure."""
+        if self.kind == "crash" and key == crash_name(self.origin.formerly):
+            return True
         anomalies = MISSED_WRITES if self.anomaly in MISSED_WRITES else filter(None, [self.former_anomaly])
         return key in (self.key, *(f"{self.finder}: {anomaly}" for anomaly in anomalies))
 
@@ -189,13 +190,16 @@ def inner_failures(crashes: Sequence[Crash], findings: Sequence[Finding]) -> Ite
 
 
 def failure_of_crash(crash: Crash) -> Failure:
-    sentence = released_wording(crash.sentence)
+    sentence = crash.released_sentence
     message = f"crash: {normalize_message(sentence, (crash.node,))}"
     origin = crash.origin or legacy.origin_of(message, sentence)
+    return Failure("crash", origin, crash_name(origin), crash.time, message, crash)
+
+
+def crash_name(origin: Origin) -> str:
+    """Return a name such as `crash: exit code 1: KeyError in load`."""
     name = ": ".join(filter(None, (CRASH, origin.error, _without_gaps(origin.reason))))
-    if origin.file and origin.function:
-        name += f" in {origin.function}"
-    return Failure("crash", origin, name, crash.time, message, crash)
+    return f"{name} in {origin.function}" if origin.file and origin.function else name
 
 
 def underlying_failure(run: Graded) -> Failure | None:

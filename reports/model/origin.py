@@ -21,11 +21,16 @@ INTERRUPTIONS: Final = ("KeyboardInterrupt", "CancelledError")
 """The exceptions with which a correct server may end after its stop signal."""
 
 LogKind: TypeAlias = Literal[
-    "panic", "race detector", "sanitizer", "undefined behavior", "uncaught exception", "log pattern"
+    "panic", "race detector", "sanitizer", "undefined behavior", "uncaught exception", "log pattern", "abort"
 ]
 """The `error` of a failure that a server has logged without exiting."""
+ABORT: Final = "abort"
+"""A process has aborted itself, for example at a failed assertion, and its parent has survived."""
 BUG_REPORTS: Final = ("race detector", "sanitizer", "undefined behavior")
 """The logged reports that, like the `BUG_SIGNALS`, no server causes deliberately."""
+
+ERLANG_PREFIX: Final = "Erlang: "
+"""Begins the `reason` for the exit of an Erlang VM."""
 
 ROUTINE: Final = "routine"
 """Explains the exit of a server that need not run: it joins, leaves, has a restart policy, or was told to stop."""
@@ -64,7 +69,7 @@ class Origin(msgspec.Struct, frozen=True, omit_defaults=True, order=True):
     def died_of(self, *names: str) -> bool:
         """Whether a process died of one of these signals. They are named, because Windows lacks some."""
         shell_codes = (exit_name(SHELL_SIGNAL_OFFSET + each) for each in signal.Signals if each.name in names)
-        return self.error in (*names, *shell_codes)
+        return ("SIGABRT" if self.error == ABORT else self.error) in (*names, *shell_codes)
 
     @property
     def is_logged(self) -> bool:
@@ -75,6 +80,11 @@ class Origin(msgspec.Struct, frozen=True, omit_defaults=True, order=True):
     def is_ordinary_exit(self) -> bool:
         """Whether a process exited without a signal, and without a stack trace or a failed assertion in its log."""
         return not self.file and self.error in map(exit_name, (*range(SHELL_SIGNAL_OFFSET), 255))  # 255: `exit(-1)`
+
+    @property
+    def formerly(self) -> "Origin":
+        """The origin in releases up to 0.12, which gave the exit of an Erlang VM no reason."""
+        return replace(self, reason="") if self.finder == CRASH and self.reason.startswith(ERLANG_PREFIX) else self
 
     @property
     def across_versions(self) -> "Origin":

@@ -6,12 +6,15 @@ from typing import Literal, NamedTuple
 import msgspec
 
 from splitbrain.compat import stored_text
+from splitbrain.compat.crash_wording import released_wording
 from splitbrain.nemesis.fault import Effect
 from splitbrain.systems.stores.exchange import Exchange
 
+from ..formatting.crash_text import without_first_records
 from ..formatting.text import pluralize
 from .assertions import Assertion
 from .caveat import Caveat
+from .ignored_error import IgnoredError
 from .origin import Origin
 from .run_counts import RunCounts
 from .server_record import LogLine
@@ -105,6 +108,11 @@ class Crash(msgspec.Struct, frozen=True, kw_only=True):
     summary: str = ""
     """The sentence without its time, and with only the fatal line of the `log`."""
     log: tuple[str, ...] = ()
+
+    @property
+    def released_sentence(self) -> str:
+        """The sentence in the wording that histories and failure groups store."""
+        return released_wording(without_first_records(self.sentence, self.log))
 
     @property
     def is_exit(self) -> bool:
@@ -202,6 +210,8 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
     """The traceback of a checker or model that raised an exception, as for a `Crash`."""
     warmed_at: int = 0
     """The end of the warm-up. Reports do not count earlier operations. 0 without one, and in releases up to 0.11."""
+    ignored_errors: tuple[IgnoredError, ...] = ()
+    """The servers' uncaught errors that do not count, such as lost connections."""
 
     @property
     def is_complete(self) -> bool:

@@ -59,6 +59,7 @@ def details(
         *_operations(record, history),
         *_faults(record, history),
         *(Line(f"warning: {sanitize_text(text)}", "unsure") for text in (*record.warnings, *history.warnings)),
+        *(Line(f"ignored error: {sanitize_text(error.sentence, 1_000)}") for error in record.ignored_errors),
         *(
             key_event_lines(record, width)
             if smallest is None

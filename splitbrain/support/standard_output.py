@@ -44,7 +44,7 @@ def _tolerant_stream(stream: object, number: int) -> io.TextIOWrapper:
         io.BufferedWriter(raw),
         stream.encoding,
         stream.errors,
-        line_buffering=stream.line_buffering,
+        line_buffering=stream.line_buffering or stream.write_through,  # With `-u`, the new buffer must not hold lines.
         write_through=stream.write_through,
     )
 

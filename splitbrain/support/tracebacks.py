@@ -54,6 +54,11 @@ def is_programming_error(error: BaseException) -> bool:
     return type(error) in _PROGRAMMING_ERRORS
 
 
+def is_in_bench(filename: str) -> bool:
+    """Return whether a file belongs to the bench."""
+    return filename.startswith(_BENCH)
+
+
 def own_frames(error: BaseException) -> list[tuple[FrameType, int]]:
     """The frames of a system's own code with their lines, in the traceback of the error that caused this one."""
     frames = traceback.walk_tb(first_cause(error).__traceback__)

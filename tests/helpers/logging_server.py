@@ -8,6 +8,8 @@ import socketserver
 import sys
 import threading
 
+from uncaught_errors import BUGS, print_captured
+
 address, bug = sys.argv[1:]
 lock = threading.Lock()
 writes = 0
@@ -33,6 +35,10 @@ def fail():
     elif bug == "file":
         with open("db.log", "a") as log:
             log.write(f"lost entry {writes}\n")
+    elif bug in BUGS:
+        in_thread(BUGS[bug])
+    elif "/" in bug:
+        print_captured(bug)
 
 
 def respond(verb, key, value=""):

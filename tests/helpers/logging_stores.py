@@ -3,9 +3,13 @@
 import shlex
 import sys
 
+import uncaught_errors
+
 from splitbrain import Lines, store
 
-BUGS = ("none", "handler", "thread", "main", "file", "last")
+BUGS = ("none", "handler", "thread", "main", "file", "last", *uncaught_errors.BUGS)
+BUGS += ("frameworks/gin1.8-bug", "frameworks/flask3.1-other", "peers/grpcio-down", "peers/httpx-dies")
+CLIENT = Lines(write="SET {key} {value}", read="GET {key}", missing="NONE")
 
 
 def declare(**settings):
@@ -14,7 +18,7 @@ def declare(**settings):
         name="logging",
         port=7000,
         servers=1,
-        client=Lines(write="SET {key} {value}", read="GET {key}", missing="NONE"),
+        client=CLIENT,
         options={"bug": BUGS},
         failover=0,
         **settings,
@@ -24,3 +28,11 @@ def declare(**settings):
 system = declare()
 with_file = declare(fail_on_log=[("db.log", "^lost entry")])
 ignoring = declare(ignore_in_log=["KeyError"])
+forking = store(
+    "failing_handlers {address} {bug}",
+    port=7000,
+    servers=1,
+    client=CLIENT,
+    options={"bug": ("assert", "double-free", "abort", "aborted-worker")},
+    failover=0,
+)

@@ -28,6 +28,7 @@ FLAGS = CompatFlags.__struct_fields__
 RUNS = {
     "avoids_dequeue_timeouts": "queue",
     "bounds_early_heal": "early-heal",
+    "classifies_errors": "dying-task",
     "clears_sync_flags": "service-kill",
     "compares_all_data": "pysyncobj",
     "confirms_responses": "http",

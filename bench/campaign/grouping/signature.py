@@ -20,6 +20,7 @@ from splitbrain.compat import stored_text
 from splitbrain.compat.former_causes import former_causes
 from splitbrain.reports.formatting.labels import group_name
 from splitbrain.reports.model import legacy
+from splitbrain.reports.model.failure import crash_name
 from splitbrain.reports.model.origin import Origin
 
 from ..execution.row import INCONCLUSIVE, ResultRow
@@ -54,9 +55,10 @@ class FailureSignature:
 
     @property
     def keys(self) -> set[Hashable]:
-        """The key, and the texts by which a campaign history without origins may know this signature."""
+        """The key, the key in earlier releases, and the texts by which a history without origins may know this."""
         texts = () if self.crash_points else self.wordings
-        return {self.key, *((self.system, self.bug, "text", text) for text in texts)}
+        former_key = replace(self, origin=self.origin.formerly).key
+        return {self.key, former_key, *((self.system, self.bug, "text", text) for text in texts)}
 
     @property
     def wordings(self) -> list[str]:
@@ -76,6 +78,8 @@ def is_known(signature: FailureSignature, name: str, systems: Iterable[str], pat
 
     # Earlier releases derived the name from the cause.
     former_names = [stored_text.name_of(signature.cause, [signature.origin.finder])]
+    if signature.origin.formerly != signature.origin:
+        former_names.append(crash_name(signature.origin.formerly))
     if signature.formerly:
         former_names.append(stored_text.name_of_run(signature.formerly))
     if signature.origin.finder in INCONCLUSIVE:

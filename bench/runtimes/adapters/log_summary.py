@@ -1,8 +1,8 @@
 """Quotes a server's log in error messages."""
 
-from splitbrain.reports.formatting.crash_text import quoted_log
+from splitbrain.reports.formatting.crash_text import LATER_LINES, quoted_log
 
-from ..crashes.crash import error_and_tail_lines
+from ..crashes.crash import error_and_tail_lines, first_errors
 from .server import Server
 
 
@@ -20,4 +20,7 @@ def log_tail(server: Server) -> str:
 
 
 def last_log_lines(server: Server) -> tuple[str, ...]:
-    return error_and_tail_lines(server.log, server.log_start_offset, server.framework)
+    """Return the end of the log since the last start, after the first errors that a shutdown has pushed out."""
+    tail = error_and_tail_lines(server.log, server.log_start_offset, server.framework)
+    earlier = [record for record in first_errors(server.log, server.log_start_offset) if record not in quoted_log(tail)]
+    return (*earlier, LATER_LINES, *tail) if earlier else tail

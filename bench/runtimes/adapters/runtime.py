@@ -52,6 +52,7 @@ from ..activity import Activity
 from ..assertions.collector import Collector
 from ..base import BaseRuntime
 from ..crashes.crash import CrashError, origin_of
+from ..crashes.watcher import LogWatcher
 from ..kind import RuntimeConfig
 from ..processes.clients.client import Client, PersistentClient
 from ..processes.facts import settings_and_limits
@@ -95,6 +96,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
 
     restart = 0  # The time that a server's restart takes; 0 means unknown.
     _assertions: Collector
+    _log_watcher: LogWatcher
 
     def __init__(
         self,
@@ -371,6 +373,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             inconclusive_reason=self._final_checks.inconclusive_reason,
             remark=f"checks passed: {', '.join(checked.passed)}" if checked.passed else "",
             warnings=self._warnings(),
+            ignored_errors=self._log_watcher.ignored_errors,
             caveats=tuple(self._admin.caveats(self._injector.effects.values())),
             failed_undo=self._admin.failed_undo,
             failed_after_start=self._startup.failed_after_start,

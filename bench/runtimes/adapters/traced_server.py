@@ -182,6 +182,8 @@ class TracedServer(Server):
             self._has_zeros = False
         if time_slice.code and self._has_zeros and self.up:  # After a stop signal, it no longer counts as up.
             self._simulation.advice[TRAILING_ZEROS_ADVICE].add(self.name)
+        if time_slice.has_aborted and self.on_abort is not None:
+            self.on_abort(duration)
         if time_slice.has_written:
             self._assertions.poll(duration)
             if self.on_write is not None:

@@ -21,8 +21,10 @@ def watch_logs(backend: Backend, servers: Iterable[Server], injector: FaultInjec
     watcher = LogWatcher(
         lambda: clock.origin + clock.now,  # `now` alone is reset to 0 after the startup.
         injector.exit_ignore_reason,
+        injector.effects.values,
         is_simulated=backend.simulator is not None,
         framework=framework_of(config.system),
+        classifies_errors=config.test.rules.classifies_errors,
     )
     if not config.test.rules.scans_logs:
         return watcher
@@ -30,6 +32,7 @@ def watch_logs(backend: Backend, servers: Iterable[Server], injector: FaultInjec
         directory = backend.workspace.path / server.name
         watcher.watch(server, _patterns_of(server, config), directory, partial(_may_exit, server))
         server.on_write = partial(watcher.read, server.name)
+        server.on_abort = partial(watcher.record_abort, server.name)
     return watcher
 
 
@@ -37,7 +40,7 @@ def _patterns_of(server: Server, config: RuntimeConfig) -> LogPatterns:
     patterns = server.database._log_patterns(server.site) + patterns_in_options(config.test.options)
     if server.adapter is not server.database:
         patterns += server.adapter._log_patterns(server.site)
-    if bundled(config.test.system):  # The user cannot edit its adapter.
+    if bundled(config.test.system) or server.adapter._is_generated:  # The user cannot edit its adapter.
         return replace(patterns, advice="")
     if function := declaring_function(config.system):
         return replace(patterns, advice=f"add ignore_in_log=[r'PATTERN'] to {function}")

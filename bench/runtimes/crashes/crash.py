@@ -22,10 +22,10 @@ from traceback import walk_tb
 from types import FrameType
 
 from splitbrain.errors import ContractError
-from splitbrain.reports.formatting.crash_text import FATAL_LEVEL, quoted_log
+from splitbrain.reports.formatting.crash_text import ERLANG_EXIT, FATAL_LEVEL, quoted_log
 from splitbrain.reports.formatting.normalize import normalize_message
 from splitbrain.reports.formatting.text import encodable
-from splitbrain.reports.model.origin import CRASH, Origin, exit_name
+from splitbrain.reports.model.origin import CRASH, ERLANG_PREFIX, Origin, exit_name
 from splitbrain.support.tracebacks import file_of, first_cause, line_of, own_frames, path_of
 from splitbrain.support.units import SECOND
 from splitbrain.systems.framework import Framework
@@ -68,6 +68,12 @@ LIBRARY_FRAME = re.compile(
 _SANITIZER = re.compile(r"(?<=SUMMARY: )\w+Sanitizer: .*")
 _GENERIC_ERROR = re.compile(r"\b(fatal|panic|critical|error|assert\w*|cannot|failed|corrupt\w*)\b.*", re.IGNORECASE)
 """An error in a program's own format. It counts only in the last line of the log."""
+_ERROR_LEVEL = re.compile(r'(?<![\w-])(ERROR\b|\[error\]|level"?[=:] ?"?error\b)|^(?!.*level=(info|warn)).*\berr="')
+"""A log record whose level is error."""
+_LONG_SHUTDOWN_LINES = 100
+"""How many of the last records may belong to a shutdown. The server has survived the errors before them."""
+_ERLANG_VALUE = re.compile(r'"[^"]*"|<<.*?>>|\'[^\']*@[^\']*\'|\w+@[\w.-]+')
+"""A string, a binary or a node name."""
 _SHUTDOWN_LINES = 10
 """A program that logs this many more lines after an error has probably survived it."""
 _MESSAGE_FIELD = re.compile(r'\b(?:msg|message|err|error)(?:=|": ?)"((?:[^"\\]|\\.)*)"')
@@ -155,6 +161,22 @@ def error_and_tail_lines(log: Path, since: int = 0, framework: Framework | None 
     if not error or without_location in quoted_log(tail):
         return tail
     return (error, "…", *tail)
+
+
+def first_errors(log: Path, since: int = 0) -> tuple[str, ...]:
+    """Return the first error record and the first fatal record near a log's end, which a shutdown's output follows.
+
+    There are none if a stack trace or a failed assertion has ended the program.
+    """
+    lines = _read_last_lines(log, since) or []
+    if erlang_exit := _erlang_exit(lines):
+        return (erlang_exit[:MAX_TAIL_CHARS],)
+    index = _last_error_index(lines)
+    if index is not None and not _was_survived(lines, index):
+        return ()
+    records = [line.strip() for line in lines if not _FRAME.match(line)][-_LONG_SHUTDOWN_LINES:]
+    firsts = [next(filter(level.search, records), "") for level in (_ERROR_LEVEL, FATAL_LEVEL)]
+    return tuple(dict.fromkeys(record[:MAX_TAIL_CHARS] for record in records if record in firsts))
 
 
 def has_failed_in_solution(log: Path, since: int, framework: Framework | None) -> bool:
@@ -322,7 +344,7 @@ def origin_of_exit(code: int | None, log: Path, since: int = 0) -> Origin:
         return Origin(CRASH, error=status)
     # Without a fatal error in a known format, use the program's own last message.
     if index is None or _was_survived(lines, index):
-        return Origin(CRASH, _final_message(lines), status)
+        return Origin(CRASH, _final_message(lines) or _erlang_reason(lines), status)
 
     # The logged error ended the program. Mask its variable parts, and find its source location.
     error = _error_at(lines, index)
@@ -345,6 +367,18 @@ def _final_message(lines: Sequence[str]) -> str:
             return _logged_reason(fatal)
     error = _GENERIC_ERROR.search(lines[-1]) if lines else None
     return _logged_reason(error) if error else ""
+
+
+def _erlang_exit(lines: Sequence[str]) -> str:
+    """Return the line with which an Erlang VM has ended, or "". Of its two forms, the last has no escapes."""
+    return next(filter(ERLANG_EXIT.match, reversed(lines[-_SHUTDOWN_LINES:])), "")
+
+
+def _erlang_reason(lines: Sequence[str]) -> str:
+    """Return the atoms of an Erlang VM's exit reason, up to its stack trace, or ""."""
+    term = _ERLANG_VALUE.sub("", _erlang_exit(lines).partition(",[{")[0])
+    atoms = " ".join(re.findall(r"\b[A-Za-z][A-Za-z_]*\b", term))
+    return atoms and ERLANG_PREFIX + atoms[:MAX_TAIL_CHARS]
 
 
 def _was_survived(lines: Sequence[str], index: int) -> bool:

@@ -1,12 +1,12 @@
-"""Parses the panics that Go's HTTP server recovers from, and the reports of Go's race detector."""
+"""Parses the panics that Go's HTTP server and its frameworks recover from, and the reports of Go's race detector."""
 
 import re
 from collections.abc import Iterator, Sequence
-from itertools import pairwise
+from itertools import pairwise, takewhile
 from typing import Final
 
-from .expected_errors import is_expected, may_be_truncation
-from .report import Frame, Owner, Report, Stack
+from .error_kinds import GO_RUNTIME_ERROR, kind_of
+from .report import Catcher, Frame, Owner, Report, Stack
 
 PANIC_HEADER: Final = re.compile(r"""(?:[^"']{0,200}?)http2?: panic serving \S+: (?P<error>.*)""")
 """A logger may put a time or a level first. A quote there means that the line only quotes a value."""
@@ -15,7 +15,16 @@ STRUCTURED_PANIC_HEADER: Final = re.compile(
 )
 """The same as the message of a JSON or logfmt record, as `log/slog` writes it."""
 RACE_HEADER: Final = re.compile(r"WARNING: DATA RACE$")
+GIN_HEADER: Final = re.compile(r"""[^"']{0,200}?\[Recovery\] [\d/ :-]+ panic recovered:$""")
+CHI_HEADER: Final = re.compile(r" panic: (?P<error>.*)")
+GORILLA_HEADER: Final = re.compile(rf"\d{{4}}/\d\d/\d\d [\d:.]+ (?P<error>{GO_RUNTIME_ERROR})$")
+"""It logs nothing but the panic's value, so only the runtime's own errors are recognizable."""
 
+_GIN_LOCATION: Final = re.compile(r"(\S.*):(\d+) \(0x[0-9a-f]+\)$")
+_GIN_FUNCTION: Final = re.compile(r"\t([^\s:]+): ")
+_GIN_RUNTIME_PATH: Final = re.compile(r"(^|/src/)(runtime|net/http|reflect|sync|strings|encoding/\w+)/\w+\.(go|s)$")
+_CHI_FUNCTION: Final = re.compile(r" (?:->|  ) (\S+)$")
+_CHI_LOCATION: Final = re.compile(r" (?:->|  )   (.+\.go):(\d+)$")
 _GOROUTINE: Final = re.compile(r"goroutine \d+ .*\[running.*\]:$")
 _FUNCTION: Final = re.compile(r"\s*(\S+)\([^()]*\)$")
 _LOCATION: Final = re.compile(r"\s+(.+):(\d+)(?: \+0x[0-9a-f]+)?(?: fp=.*)?$")
@@ -42,19 +51,55 @@ def parse_panic(header: re.Match[str], lines: Sequence[str]) -> Report | None:
     """
     start = next((index for index, line in enumerate(lines) if _GOROUTINE.match(line)), len(lines))
     frames = list(_frames(lines[start + 1 :]))
-    panics = [index for index, frame in enumerate(frames) if frame.function in ("panic", "runtime.gopanic")]
-    if not panics or "http" not in frames[0].function or is_expected(header["error"]):
-        return None
-    # The frames before a `panic` are deferred calls, such as a middleware that logs the panic and repeats it.
-    callers = frames[panics[-1] + 1 :]
-    error = header["error"]
-    return Report("panic", error, [Stack(callers)], may_be_truncation=may_be_truncation(error)) if callers else None
+    callers = _panicking(frames)
+    return _panic(header["error"], callers, Catcher.RUNTIME) if callers and "http" in frames[0].function else None
 
 
 def parse_structured_panic(header: re.Match[str], lines: Sequence[str]) -> Report | None:
     first, *rest = header["message"].replace("\\t", "\t").replace('\\"', '"').split("\\n")
     plain_header = PANIC_HEADER.match(first)
     return parse_panic(plain_header, rest) if plain_header else None
+
+
+def parse_gin(header: re.Match[str], lines: Sequence[str]) -> Report | None:
+    """Parse this. In debug mode, the request and an empty line come before the error.
+
+    2025/01/01 12:00:00 [Recovery] 2025/01/01 - 12:00:00 panic recovered:
+    assignment to entry in nil map
+    /src/store.go:17 (0x76b044)
+        charge: quotas[key] = 1
+    """
+    start = next((index for index, line in enumerate(lines) if _GIN_LOCATION.match(line)), 0)
+    message = [*takewhile(bool, reversed(lines[:start]))]
+    frames = []
+    for line, next_line in pairwise((*takewhile(bool, lines[start:]), "")):
+        if location := _GIN_LOCATION.match(line):
+            function = _GIN_FUNCTION.match(next_line)  # It is missing if the source file is.
+            owner = Owner.RUNTIME if _GIN_RUNTIME_PATH.search(location[1]) else _owner("", location[1])
+            frames.append(Frame(owner, location[1], int(location[2]), function[1] if function else ""))
+    return _panic(message[-1], frames, Catcher.FRAMEWORK) if message else None
+
+
+def parse_chi(header: re.Match[str], lines: Sequence[str]) -> Report | None:
+    """Parse this:
+
+    panic: assignment to entry in nil map
+
+    -> main.charge
+    ->   /src/store.go:17
+    """
+    frames = [
+        Frame(_owner(function[1], location[1]), location[1], int(location[2]), function[1])
+        for first, second in pairwise(lines)
+        if (function := _CHI_FUNCTION.match(first)) and (location := _CHI_LOCATION.match(second))
+    ]
+    return _panic(header["error"], frames, Catcher.FRAMEWORK) if frames else None
+
+
+def parse_gorilla(header: re.Match[str], lines: Sequence[str]) -> Report:
+    """Parse `2025/01/01 12:00:00 assignment to entry in nil map`, and the stack trace of `PrintRecoveryStack`."""
+    has_stack = bool(lines and _GOROUTINE.search(lines[0]))
+    return _panic(header["error"], _panicking([*_frames(lines[1:])]) if has_stack else (), Catcher.FRAMEWORK)
 
 
 def parse_race(header: re.Match[str], lines: Sequence[str]) -> Report | None:
@@ -66,6 +111,17 @@ def parse_race(header: re.Match[str], lines: Sequence[str]) -> Report | None:
         if len(stacks) == 2:
             break
     return Report("race detector", "data race", stacks) if stacks else None
+
+
+def _panic(error: str, frames: Sequence[Frame], catcher: Catcher) -> Report:
+    kind = kind_of(error, code=" ".join(frame.function for frame in frames))
+    return Report("panic", error, [Stack(frames)] if frames else (), error_kind=kind, catcher=catcher)
+
+
+def _panicking(frames: Sequence[Frame]) -> Sequence[Frame]:
+    """Drop the deferred calls before the `panic`, such as a middleware that logs the panic and repeats it."""
+    panics = [index for index, frame in enumerate(frames) if frame.function in ("panic", "runtime.gopanic")]
+    return frames[panics[-1] + 1 :] if panics else ()
 
 
 def _frames(lines: Sequence[str]) -> Iterator[Frame]:

@@ -1,12 +1,12 @@
 """Parses the uncaught exception of a thread in the JVM."""
 
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import Final
 
-from .expected_errors import is_expected, may_be_truncation
+from .error_kinds import ErrorKind, kind_of, kind_of_chain
 from .report import Frame, Owner, Report, Stack
 
 HEADER: Final = re.compile(r'(?:Exception in thread "(?P<thread>[^"]*)" )+(?P<rest>.*)')
@@ -26,9 +26,11 @@ class _Throwable:
     error: str
     frames: list[Frame] = field(default_factory=list)
 
-    def satisfies(self, test: Callable[..., bool]) -> bool:
+    @property
+    def kind(self) -> ErrorKind:
         code = " ".join(frame.function for frame in self.frames)
-        return test(self.error, error_class=self.error.partition(":")[0], code=code)
+        is_own = any(frame.owner == Owner.PROGRAM for frame in self.frames[:1])
+        return kind_of(self.error, error_class=self.error.partition(":")[0], code=code, is_raised_by_program=is_own)
 
 
 def parse(header: re.Match[str], lines: Sequence[str]) -> Report | None:
@@ -42,14 +44,14 @@ def parse(header: re.Match[str], lines: Sequence[str]) -> Report | None:
     """
     chain = _chain([header["rest"], *lines])
     frames = [frame for throwable in reversed(chain) for frame in throwable.frames]
-    if not frames or any(throwable.satisfies(is_expected) for throwable in chain):
+    if not frames:
         return None
     return Report(
         "uncaught exception",
         chain[-1].error,
         [Stack(frames)],
         is_in_main_thread=header["thread"] == "main",
-        may_be_truncation=any(throwable.satisfies(may_be_truncation) for throwable in chain),
+        error_kind=kind_of_chain([throwable.kind for throwable in chain]),
     )
 
 

@@ -1,15 +1,17 @@
 """Parses the exception that ends a Python thread, request handler, asyncio task or child process."""
 
 import re
-from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
 from itertools import pairwise, takewhile
 from typing import Final
 
+from splitbrain.support.tracebacks import is_in_bench
+
 from .crash import LIBRARY_FRAME, MAX_TAIL_CHARS, without_values
-from .expected_errors import is_expected, may_be_truncation
+from .error_kinds import ErrorKind, kind_of, kind_of_chain
 from .logged_tracebacks import LoggedTraceback, without_group_margin
-from .report import Frame, Owner, Report, Stack
+from .report import Catcher, Frame, Owner, Report, Stack
 
 HEADER: Final = re.compile(
     r'Exception in thread [^"].*:$|Process [\w:.-]+:$|(?:Exception ignored|Unhandled exception) in thread started by'
@@ -21,15 +23,21 @@ ASYNCIO_HEADER: Final = re.compile(
     r"|Unhandled exception in client_connected_cb$|Fatal error: protocol\.\w+\(\) call failed\.$)"
 )
 """These go through `logging`, which may put a time or a level first."""
+FRAMEWORK_HEADER: Final = re.compile(
+    r"""[^"']{0,200}?(?:Exception in ASGI application$|Exception on /.* \[[A-Z]+\]$|Error handling request\b"""
+    r"|Internal Server Error: /|(?P<tornado>Uncaught exception [A-Z]+ /)|(?P<grpc>Exception calling application: ))"
+)
+"""The messages of uvicorn, Flask, aiohttp and gunicorn, Django, Tornado and grpcio for an exception in a handler."""
 MAX_OTHER_LINES: Final = 8
 """How many lines of a long message, or of other threads, may come before a traceback."""
 
-_ASYNCIO_CONTEXT: Final = ("future: <", "handle: <", "protocol: <", "transport: <")
+_ASYNCIO_CONTEXT: Final = ("future: <", "handle: <", "handle_traceback: ", "protocol: <", "transport: <")
 _TRACEBACK: Final = re.compile(r"(Exception Group )?Traceback \(most recent call last\):$")
 _GROUP_MEMBER: Final = re.compile(r" +\+[-+]+ \d+ -+$")
 _CAUSE: Final = "The above exception was the direct cause of the following exception:"
 _CONTEXT: Final = "During handling of the above exception, another exception occurred:"
 _FRAME: Final = re.compile(r'  File "(.+)", line (\d+), in (.+)')
+_GRPC_STATUS: Final = "\tstatus = StatusCode."
 _RAISE: Final = re.compile(r"\braise ")
 _ANY_EXCEPTION: Final = re.compile(r"([\w.<>]+\.\w+|_?[A-Z]\w*[a-z]\w*)(: |$)")
 _USUAL_EXCEPTION: Final = re.compile(r"[\w.<>]*(Error|Exception|ExceptionGroup)(: |$)")
@@ -37,11 +45,15 @@ _USUAL_EXCEPTION: Final = re.compile(r"[\w.<>]*(Error|Exception|ExceptionGroup)(
 
 @dataclass(frozen=True)
 class _Raised:
-    """One exception of a chain. `code` is its indented lines, and `link` the sentence that precedes it, if any."""
+    """One exception of a chain. `code` is its indented lines, and `link` the sentence that precedes it, if any.
+
+    `status` is the line after the `error` of grpcio.
+    """
 
     error: str
     code: Sequence[str]
     link: str
+    status: str = ""
 
     @property
     def error_class(self) -> str:
@@ -53,17 +65,29 @@ class _Raised:
         return [Frame(_owner(match[1]), match[1], int(match[2]), match[3]) for match in matches]
 
     @property
+    def is_explicit(self) -> bool:
+        """Whether its innermost frame has a `raise` statement."""
+        statement = takewhile(lambda line: not _FRAME.match(line), reversed(self.code))
+        return any(map(_RAISE.search, statement))
+
+    @property
     def wraps_previous(self) -> bool:
         """Whether it only passes on the previous exception. Otherwise that one's handler has a bug."""
-        statement = takewhile(lambda line: not _FRAME.match(line), reversed(self.code))
-        return self.link == _CAUSE or (self.link == _CONTEXT and any(map(_RAISE.search, statement)))
+        return self.link == _CAUSE or (self.link == _CONTEXT and self.is_explicit)
 
-    def satisfies(self, test: Callable[..., bool]) -> bool:
-        return test(self.error, error_class=self.error_class, code="\n".join(self.code))
+    @property
+    def text(self) -> str:
+        return f"{self.error} {self.status}".rstrip()
+
+    @property
+    def kind(self) -> ErrorKind:
+        is_own = self.is_explicit and any(frame.owner == Owner.PROGRAM for frame in self.frames[:1])
+        code = "\n".join(map(_without_folders, self.code))
+        return kind_of(self.text, error_class=self.error_class, code=code, is_raised_by_program=is_own)
 
 
 def parse(header: re.Match[str], lines: Sequence[str]) -> Report | None:
-    """Parse this. In a chain, the last exception counts, and in an exception group, the first unexpected member.
+    """Parse this. In a chain, the last exception counts, and in an exception group, the most serious member.
 
     Exception in thread Thread-1 (expire):
     Traceback (most recent call last):
@@ -71,8 +95,21 @@ def parse(header: re.Match[str], lines: Sequence[str]) -> Report | None:
         del quotas[key]
     KeyError: 'x'
     """
+    return parse_traceback(lines)
+
+
+def parse_traceback(lines: Sequence[str]) -> Report | None:
     reports = filter(None, map(_report, _chains(lines)))
-    return min(reports, key=lambda report: report.may_be_truncation, default=None)
+    return max(reports, key=lambda report: report.error_kind, default=None)
+
+
+def parse_framework(header: re.Match[str], lines: Sequence[str]) -> Report | None:
+    """Django also logs its header without an exception, so a later traceback may belong to another message."""
+    # Tornado prints the request first, and grpcio the exception's message, which may have several lines.
+    start = 1 if header["tornado"] else 0
+    has_traceback = any(_TRACEBACK.match(without_group_margin(line)) for line in lines[start : start + 1])
+    report = parse_traceback(lines) if has_traceback or header["grpc"] else None
+    return report and replace(report, catcher=Catcher.FRAMEWORK)
 
 
 def parse_asyncio(header: re.Match[str], lines: Sequence[str]) -> Report | None:
@@ -81,22 +118,26 @@ def parse_asyncio(header: re.Match[str], lines: Sequence[str]) -> Report | None:
 
 def _report(chain: Sequence[_Raised]) -> Report | None:
     raised = chain[-1]
-    if not raised.frames or raised.error_class.endswith("ExceptionGroup") or _has_cause(chain, is_expected):
+    if not raised.frames or raised.error_class.endswith("ExceptionGroup"):
         return None
-    error = raised.error[:MAX_TAIL_CHARS]
-    reason = LoggedTraceback(raised.code, is_ignored=False).without_variable_words(without_values(error))
-    is_doubtful = _has_cause(chain, may_be_truncation)
-    return Report("uncaught exception", error, [Stack(raised.frames)], reason, may_be_truncation=is_doubtful)
+    masked = without_values(raised.error[:MAX_TAIL_CHARS])
+    reason = LoggedTraceback(raised.code, is_ignored=False).without_variable_words(masked)
+    kind = kind_of_chain([each.kind for each in _with_wrapped(chain)])
+    return Report("uncaught exception", raised.text[:MAX_TAIL_CHARS], [Stack(raised.frames)], reason, error_kind=kind)
 
 
-def _has_cause(chain: Sequence[_Raised], test: Callable[..., bool]) -> bool:
-    """Whether the last exception, or one that it only passes on, satisfies the test."""
+def _with_wrapped(chain: Sequence[_Raised]) -> Iterator[_Raised]:
+    """Yield the last exception, and those that it only passes on."""
     for raised in reversed(chain):
-        if raised.satisfies(test):
-            return True
+        yield raised
         if not raised.wraps_previous:
             break
-    return False
+
+
+def _without_folders(line: str) -> str:
+    """The words in a folder's name say nothing about the code."""
+    frame = _FRAME.match(line)
+    return f"{frame[1].rpartition('/')[2]} {frame[3]}" if frame else line
 
 
 def _chains(lines: Sequence[str]) -> Iterator[list[_Raised]]:
@@ -140,9 +181,9 @@ def _raised(lines: Sequence[str], link: str) -> _Raised | None:
     """Parse the lines after `Traceback`. Python writes them one by one, so other threads' lines may be among them."""
     code: list[str] = []
     others: list[str] = []
-    for line in lines:
+    for line, next_line in pairwise((*lines, "")):
         if _USUAL_EXCEPTION.match(line):
-            return _Raised(line, code, link)
+            return _Raised(line, code, link, next_line.strip() if next_line.startswith(_GRPC_STATUS) else "")
         if _TRACEBACK.match(line) or len(others) > MAX_OTHER_LINES:
             break
         if _FRAME.match(line):
@@ -153,6 +194,8 @@ def _raised(lines: Sequence[str], link: str) -> _Raised | None:
 
 
 def _owner(path: str) -> Owner:
+    if is_in_bench(path):  # The simulator replaces parts of the standard library.
+        return Owner.RUNTIME
     if "-packages/" in path:
         return Owner.DEPENDENCY
     return Owner.RUNTIME if LIBRARY_FRAME.search(path) or path.startswith("<frozen ") else Owner.PROGRAM

@@ -3,13 +3,14 @@
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass
-from enum import IntEnum
+from enum import Enum, IntEnum, auto
 from pathlib import PurePosixPath
 from typing import Final, NamedTuple
 
 from splitbrain.reports.model.origin import CRASH, LogKind, Origin
 
 from .crash import MAX_TAIL_CHARS, without_values
+from .error_kinds import ErrorKind
 
 MAX_SHOWN_FRAMES: Final = 8
 MAX_PATTERN_CHARS: Final = 100
@@ -22,6 +23,15 @@ class Owner(IntEnum):
     PROGRAM = 0
     DEPENDENCY = 1
     RUNTIME = 2
+
+
+class Catcher(Enum):
+    """The code that has caught an error, and logged it."""
+
+    RUNTIME = auto()
+    FRAMEWORK = auto()
+    UNKNOWN = auto()
+    """A framework, or the program itself."""
 
 
 class Frame(NamedTuple):
@@ -63,7 +73,8 @@ class Report:
         stacks: One stack trace, or one for each access of a race. A match of the user's pattern has none.
         reason: The part of the error that is the same in every run. By default, its values are masked.
         is_in_main_thread: Whether the process usually exits next.
-        may_be_truncation: Whether input that a closed connection has cut short can cause it. It is then only a warning.
+        error_kind: Its possible causes.
+        catcher: The code that has logged it.
     """
 
     kind: LogKind
@@ -71,7 +82,8 @@ class Report:
     stacks: Sequence[Stack] = ()
     reason: str = ""
     is_in_main_thread: bool = False
-    may_be_truncation: bool = False
+    error_kind: ErrorKind = ErrorKind.OTHER
+    catcher: Catcher = Catcher.RUNTIME
 
     @property
     def culprit(self) -> Frame | None:

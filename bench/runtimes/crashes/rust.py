@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import Final
 
-from .expected_errors import is_expected, may_be_truncation
+from .error_kinds import kind_of
 from .report import Frame, Owner, Report, Stack
 
 HEADER: Final = re.compile(r"thread '(?P<thread>[^']*)' (?:\(\d+\) )?panicked at (?P<rest>.+)")
@@ -28,7 +28,7 @@ def parse(header: re.Match[str], lines: Sequence[str]) -> Report | None:
     """
     text = "\n".join((header["rest"], *lines[:MAX_MESSAGE_LINES]))
     panic = _LOCATION_FIRST.match(text) or _MESSAGE_FIRST.match(text)
-    if panic is None or is_expected(panic["error"]):
+    if panic is None:
         return None
     location = Frame(_owner(panic["path"]), panic["path"], int(panic["line"]))
     # The location stands for its frame in the backtrace, so that RUST_BACKTRACE does not change the origin.
@@ -39,7 +39,7 @@ def parse(header: re.Match[str], lines: Sequence[str]) -> Report | None:
         error,
         [Stack([location, *callers])],
         is_in_main_thread=header["thread"] == "main",
-        may_be_truncation=may_be_truncation(panic["error"]),
+        error_kind=kind_of(panic["error"]),
     )
 
 

@@ -1,7 +1,7 @@
 """Finds reports in a stream of log output, in linear time and bounded memory.
 
 A report begins with a *header* line, such as `WARNING: DATA RACE`. The scanner collects the lines after it, up to the
-next header, and passes them to that format's parser. A parser accepts only a complete report with a source location, so
+next header, and passes them to that format's parser. A parser accepts only a complete report, so
 a value that a server quotes in its log is not mistaken for one.
 """
 
@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Final, Generic, NamedTuple, TypeAlias, TypeVar
 
-from . import go, java, python, rust, sanitizers
+from . import glibc, go, java, node, python, rust, sanitizers
 from .crash import MAX_TAIL_CHARS
 from .report import Report
 
@@ -29,17 +29,27 @@ _FORMATS: Final[Sequence[tuple[re.Pattern[str], Parser]]] = (
     (go.PANIC_HEADER, go.parse_panic),
     (go.STRUCTURED_PANIC_HEADER, go.parse_structured_panic),
     (go.RACE_HEADER, go.parse_race),
+    (go.GIN_HEADER, go.parse_gin),
+    (go.CHI_HEADER, go.parse_chi),
+    (go.GORILLA_HEADER, go.parse_gorilla),
     (rust.HEADER, rust.parse),
     (java.HEADER, java.parse),
     (sanitizers.HEADER, sanitizers.parse),
     (sanitizers.UNDEFINED_BEHAVIOR_HEADER, sanitizers.parse_undefined_behavior),
     (python.HEADER, python.parse),
     (python.ASYNCIO_HEADER, python.parse_asyncio),
+    (python.FRAMEWORK_HEADER, python.parse_framework),
+    (node.FASTIFY_HEADER, node.parse_fastify),
+    (glibc.ASSERTION_HEADER, glibc.parse_assertion),
+    (glibc.CORRUPTION_HEADER, glibc.parse_corruption),
 )
 _KEYWORDS: Final = (
-    *("panic serving ", " panicked at ", "WARNING: DATA RACE", "Sanitizer: ", ": runtime error: "),
+    *("panic serving ", " panicked at ", "WARNING: DATA RACE", "Sanitizer: ", " runtime error: "),
     *("Exception in ", " in thread started by", " during processing of request", "exception was never retrieved"),
     *("in client_connected_cb", "() call failed", "Process "),
+    *("Exception on /", "Error handling request", "Server Error: /", "Uncaught exception ", "Exception calling "),
+    *("panic recovered:", " panic: ", " in nil map", "interface conversion: ", " closed channel", " nil channel"),
+    *('"statusCode":5', node.FRAME_START, "Assertion `", "(): ", "double free or", "corrupted ", " detected ***"),
 )
 """Every header has one of these. Most output has none, and then needs no regular expression."""
 _COLOR: Final = re.compile(r"\x1b\[[\d;]{0,20}m")
@@ -69,6 +79,7 @@ class Scanner(Generic[Stamp]):
     def __init__(self, patterns: Sequence[re.Pattern[str]] = ()) -> None:
         self._patterns = patterns
         self._partial_line = b""
+        self._previous_line = ""
         self._candidate: _Candidate[Stamp] | None = None
 
     @property
@@ -106,9 +117,10 @@ class Scanner(Generic[Stamp]):
             text = _COLOR.sub("", text)
         keywords = [keyword for keyword in _KEYWORDS if keyword in text]
         if not (keywords or self._candidate or self._patterns):
+            self._previous_line = text[text.rfind("\n") + 1 :].removesuffix("\r")
             return
         for line in text.removesuffix("\r").replace("\r\n", "\n").split("\n"):
-            if keywords and any(map(line.__contains__, keywords)) and (header := _header_in(line[:MAX_LINE_BYTES])):
+            if keywords and any(map(line.__contains__, keywords)) and (header := self._header_in(line)):
                 yield from self._close_candidate()
                 self._candidate = _Candidate(*header, stamp())
             elif candidate := self._candidate:
@@ -118,6 +130,14 @@ class Scanner(Generic[Stamp]):
                     yield from self._close_candidate()
             if self._patterns:
                 yield from self._matches(line, stamp)
+            self._previous_line = line
+
+    def _header_in(self, line: str) -> tuple[re.Match[str], Parser] | None:
+        line = line[:MAX_LINE_BYTES]
+        if line.startswith(node.FRAME_START):  # This header has two lines.
+            header = node.STACK_HEADER.match(f"{self._previous_line[:MAX_LINE_BYTES]}\n{line}")
+            return (header, node.parse_stack) if header else None
+        return next(((header, parser) for pattern, parser in _FORMATS if (header := pattern.match(line))), None)
 
     def _matches(self, line: str, stamp: Callable[[], Stamp]) -> Iterator[Found[Stamp]]:
         for pattern in self._patterns:
@@ -130,7 +150,3 @@ class Scanner(Generic[Stamp]):
     def _close_candidate(self) -> Iterator[Found[Stamp]]:
         yield from self.conclude()
         self._candidate = None
-
-
-def _header_in(line: str) -> tuple[re.Match[str], Parser] | None:
-    return next(((header, parser) for pattern, parser in _FORMATS if (header := pattern.match(line))), None)

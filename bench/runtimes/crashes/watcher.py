@@ -1,36 +1,44 @@
-"""Turns the reports in the servers' logs into `Crashed` events.
+"""Turns the reports in the servers' logs into `Crashed` events, and counts those that a correct server may log.
 
     log file  ──►  Tail  ──►  Scanner  ──►  go.py, python.py, …  ──►  Report  ──►  LogWatcher  ──►  Crashed
+                                                                                       └──────────►  IgnoredError
 
-The watcher decides no verdict. It records when a report was logged, and what may explain it: a fault that permits the
-server to exit, or the user's `ignore_in_log`. It sets no timers, so watching does not change a simulated run.
+The watcher records the circumstances of each report, and asks explanation.py for a reason to ignore it. Without one, it
+adds what else may explain the crash: a fault that permits the server to exit, or the user's `ignore_in_log`. It sets no
+timers, and an ignored error is no event, so watching does not change a simulated run that passes.
 """
 
 import re
 import time
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
-from typing import Final, NamedTuple, Protocol
+from typing import Final, Protocol
 
-from splitbrain.reports.model.origin import Origin
+from splitbrain.nemesis.family import FILE_ERRORS
+from splitbrain.nemesis.fault import Effect
+from splitbrain.reports.model.ignored_error import IgnoredError, IgnoreReason
+from splitbrain.reports.model.origin import ABORT, Origin
 from splitbrain.support.units import SECOND
 from splitbrain.systems.framework import Framework
 from splitbrain.systems.log_patterns import IGNORE_IN_LOG, LogPatterns
 
 from ..actions import Crashed, RuntimeEvent
-from .crash import MAX_TAIL_CHARS
+from .crash import MAX_TAIL_CHARS, error_in
+from .error_kinds import kind_of
+from .explanation import Circumstances, counted_before_planner_11, ignore_reason, needs_warning
+from .ignored_errors import MAX_REPORTS, IgnoredErrors
 from .report import Owner, Report
 from .scanner import PATTERN_MATCH, Found, Scanner
 from .tail import Tail
 
 SETTLE_NS: Final = SECOND
 """How long a report is held back, so that it can be completed, and the server can exit because of it."""
-MAX_REPORTS: Final = 10
-"""The number of distinct reports to keep for each server and explanation."""
 
+_RUNTIME_SOURCE: Final = "<runtime>"
+"""The source of a report that the runtime has observed itself, instead of a log's name."""
 _DESCRIPTIONS: Final = {
     "panic": "a panic",
     "race detector": "a race detector report",
@@ -49,32 +57,29 @@ class LoggingServer(Protocol):
     """The position in that file at which its latest processes began to write."""
 
 
-class Circumstances(NamedTuple):
-    """The state of the run when a report was logged. In real time, it is read somewhat later."""
-
-    time: int
-    read_at: int
-    excuse: str
-    may_exit: bool
-
-
 @dataclass
 class _Log:
-    """`name` is that of a log file, or "" for the server's output."""
+    """`name` is that of a log file, or "" for the server's output. The output of a simulated service has no `tail`."""
 
     name: str
-    tail: Tail
+    tail: Tail | None
     scanner: Scanner[Circumstances]
     concluded_at: int = 0
 
 
 @dataclass
 class _Watched:
-    server: LoggingServer
+    """A simulated service has no `server`."""
+
+    name: str
     patterns: LogPatterns
-    may_exit: Callable[[], bool]
     logs: Sequence[_Log]
+    server: LoggingServer | None = None
+    may_exit: Callable[[], bool] = bool
+    has_ended_connection: Callable[[], bool | None] = lambda: None
+    is_client: bool = False
     start_offset: int = 0
+    abort_logged_at: int | None = None
     held: list[Found[Circumstances]] = field(default_factory=list)
     seen: set[tuple[Origin, str]] = field(default_factory=set)
     counts: Counter[str] = field(default_factory=Counter)
@@ -84,24 +89,37 @@ class LogWatcher:
     """The runtime calls `settled` whenever it has events for the runner, and `remaining` when the run ends.
 
     `now` returns the time in nanoseconds, and `excuse_for` the fault type that permits a server to exit now, or "".
+    `effects` returns the faults that have begun. `classifies_errors` is the compatibility flag.
     """
 
     def __init__(
         self,
         now: Callable[[], int],
         excuse_for: Callable[[str], str],
+        effects: Callable[[], Collection[Effect]] = tuple,
         *,
         is_simulated: bool,
         framework: Framework | None = None,
+        classifies_errors: bool = True,
     ) -> None:
         self._now = now
         self._excuse_for = excuse_for
+        self._effects = effects
         self._is_simulated = is_simulated
         self._framework = framework
+        self._classifies_errors = classifies_errors
         self._servers: dict[str, _Watched] = {}
         self._advice: dict[str, str] = {}
         """The warning for each suggested setting."""
-        self._truncations: dict[Origin, str] = {}
+        self._ignored = IgnoredErrors()
+        self._is_starting = True
+        self._has_client_given_up = False
+        self._startup_origins: set[Origin] = set()
+        """The ambiguous errors of the startup. If a readiness probe causes one, any closed connection can."""
+
+    @property
+    def ignored_errors(self) -> tuple[IgnoredError, ...]:
+        return self._ignored.errors
 
     def watch(
         self, server: LoggingServer, patterns: LogPatterns, directory: Path, may_exit: Callable[[], bool] = bool
@@ -112,11 +130,20 @@ class LogWatcher:
         """
         logs = [_Log("", Tail(server.log), Scanner(patterns.failing))]
         logs += (_Log(file.name, Tail(directory / file.path), Scanner(file.failing)) for file in patterns.files)
-        self._servers[server.name] = _Watched(server, patterns, may_exit, logs)
+        self._servers[server.name] = _Watched(server.name, patterns, logs, server, may_exit)
+
+    def watch_output(
+        self, name: str, patterns: LogPatterns, has_ended_connection: Callable[[], bool], *, is_client: bool
+    ) -> None:
+        """Watch a node without a log file, whose output is passed to `feed`."""
+        logs = [_Log("", None, Scanner(patterns.failing))]
+        watched = _Watched(name, patterns, logs, has_ended_connection=has_ended_connection, is_client=is_client)
+        self._servers[name] = watched
 
     def read(self, name: str, delay: int = 0) -> None:
         """Scan a server's new output. The simulator calls this after each write, which ends `delay` ns from now."""
-        if (watched := self._servers.get(name)) is None:
+        watched = self._servers.get(name)
+        if watched is None or watched.server is None:
             return
         start_offset = watched.server.log_start_offset
         if watched.start_offset != start_offset:  # A kill may have cut a report, which the new output must not extend.
@@ -125,6 +152,33 @@ class LogWatcher:
             self._finish(watched)
         for log in watched.logs:
             self._read(watched, log, delay)
+
+    def feed(self, name: str, line: str) -> None:
+        """Scan a line of a node's output."""
+        watched = self._servers[name]
+        data = f"{line}\n".encode(errors="replace")
+        self._hold(watched, watched.logs[0].scanner.feed(data, partial(self._circumstances, watched, 0)), "")
+
+    def record(self, name: str, report: Report, text: str, delay: int = 0) -> None:
+        """Add a report that the runtime has observed itself."""
+        watched = self._servers[name]
+        self._hold(watched, [Found(report, text, self._circumstances(watched, delay))], _RUNTIME_SOURCE)
+
+    def record_abort(self, name: str, delay: int) -> None:
+        """Record that a child process has aborted itself. Call this before `read`, which skips its last output."""
+        watched = self._servers.get(name)
+        if watched is None or watched.server is None or (tail := watched.logs[0].tail) is None:
+            return
+        error = error_in(watched.server.log, tail.position) or "SIGABRT"
+        self.read(name, delay)
+        self._conclude(watched, self._now(), is_forced=True)
+        logged_at, watched.abort_logged_at = watched.abort_logged_at, None
+        if logged_at is None or logged_at <= self._now() - SETTLE_NS:
+            self.record(name, Report(ABORT, error, is_in_main_thread=True, error_kind=kind_of(error)), error, delay)
+
+    def record_client_timeout(self) -> None:
+        """Record that a client has given up an operation, and its connection."""
+        self._has_client_given_up = True
 
     def settled(self, events: Sequence[RuntimeEvent]) -> list[Crashed]:
         """Return the reports that have settled. `events` are the runtime's other new events, which follow them."""
@@ -139,6 +193,7 @@ class LogWatcher:
                 self._forget_fatal_report(watched, crashed[name], now)
             if watched.held:
                 reports += self._release(watched, now if name in crashed else now - SETTLE_NS)
+        self._is_starting = False
         return reports
 
     def remaining(self, events: Sequence[RuntimeEvent] = ()) -> list[Crashed]:
@@ -152,22 +207,35 @@ class LogWatcher:
     def warnings(self) -> Iterator[str]:
         """Yield the setting that would ignore each failure, the doubtful reports, and the missing log files."""
         yield from self._advice.values()
-        yield from self._truncations.values()
+        yield from self._ignored.warnings
         files = [log for watched in self._servers.values() for log in watched.logs if log.name]
-        for name in sorted({log.name for log in files} - {log.name for log in files if log.tail.has_existed}):
+        created = {log.name for log in files if log.tail and log.tail.has_existed}
+        for name in sorted({log.name for log in files} - created):
             yield f"fail_on_log: no server has created {name}, so its patterns were not checked"
 
     def _read(self, watched: _Watched, log: _Log, delay: int, until: int | None = None) -> None:
-        if log.tail.has_changed():
+        if log.tail and log.tail.has_changed():
             if not self._is_simulated:
                 delay = min(0, log.tail.modified_at - time.time_ns())
             stamp = partial(self._circumstances, watched, delay)
             for data in log.tail.read(until):
-                self._hold(watched, log.scanner.feed(data, stamp))
+                self._hold(watched, log.scanner.feed(data, stamp), log.name)
 
     def _circumstances(self, watched: _Watched, delay: int) -> Circumstances:
         now = self._now()
-        return Circumstances(now + delay, now, self._excuse_for(watched.server.name), watched.may_exit())
+        effects = self._effects()
+        has_starting_peers = self._is_starting and sum(not each.is_client for each in self._servers.values()) > 1
+        return Circumstances(
+            time=now + delay,
+            read_at=now,
+            excuse="" if watched.is_client else self._excuse_for(watched.name),
+            may_exit=watched.may_exit(),
+            is_starting=self._is_starting,
+            is_disturbed=bool(effects) or self._has_client_given_up or has_starting_peers,
+            has_disk_errors=any(each.family in FILE_ERRORS and watched.name in each.targets for each in effects),
+            has_ended_connection=watched.has_ended_connection(),
+            is_client=watched.is_client,
+        )
 
     def _conclude(self, watched: _Watched, now: int, *, is_forced: bool) -> None:
         """Parse the reports that have had time to be completed. Retry an incomplete one only once per period."""
@@ -175,36 +243,39 @@ class LogWatcher:
             pending = log.scanner.pending_stamp
             if pending and (is_forced or now >= max(pending.read_at, log.concluded_at) + SETTLE_NS):
                 log.concluded_at = now
-                self._hold(watched, log.scanner.conclude())
+                self._hold(watched, log.scanner.conclude(), log.name)
 
     def _finish(self, watched: _Watched) -> None:
         for log in watched.logs:
-            self._hold(watched, log.scanner.finish(partial(self._circumstances, watched, 0)))
+            self._hold(watched, log.scanner.finish(partial(self._circumstances, watched, 0)), log.name)
 
-    def _hold(self, watched: _Watched, reports: Iterable[Found[Circumstances]]) -> None:
-        """Keep the first report of each origin and explanation."""
+    def _hold(self, watched: _Watched, reports: Iterable[Found[Circumstances]], source: str) -> None:
+        """Count the ignored reports. Of the others, keep the first of each origin and explanation."""
         for logged, text, circumstances in reports:
-            if logged.is_in_main_thread and circumstances.may_exit:
-                continue
             report = self._without_framework(logged)
-            is_ignored = any(_matches(pattern, report, text) for pattern in watched.patterns.ignored)
-            if report.may_be_truncation:
-                if not is_ignored:
-                    self._warn_of_truncation(watched, report)
+            if report.kind == ABORT and source != _RUNTIME_SOURCE:
+                watched.abort_logged_at = circumstances.read_at
+            is_known = any(_matches(pattern, report, text) for pattern in watched.patterns.ignored)
+            if reason := self._ignore_reason(watched, report, circumstances):
+                self._ignored.add(watched.name, report, reason, source)
+                if needs_warning(report, reason) and not is_known:
+                    self._ignored.warn(watched.name, report, reason)
                 continue
-            excuse = IGNORE_IN_LOG if is_ignored else circumstances.excuse
+            excuse = IGNORE_IN_LOG if is_known else circumstances.excuse
             if watched.counts[excuse] < MAX_REPORTS and (key := (report.origin, excuse)) not in watched.seen:
                 watched.seen.add(key)
                 watched.counts[excuse] += 1
                 watched.held.append(Found(report, text, circumstances._replace(excuse=excuse)))
 
-    def _warn_of_truncation(self, watched: _Watched, report: Report) -> None:
-        if len(self._truncations) < MAX_REPORTS:
-            warning = (
-                f"{watched.server.name} logged {report.summary}, which does not count because a closed connection can "
-                "cause it; if its input came from elsewhere, add it to fail_on_log"
-            )
-            self._truncations.setdefault(report.origin, warning)
+    def _ignore_reason(self, watched: _Watched, report: Report, circumstances: Circumstances) -> IgnoreReason | None:
+        if report.origin in self._startup_origins:
+            circumstances = circumstances._replace(is_starting=True)
+        reason = ignore_reason(report, circumstances)
+        if reason == "ambiguous" and circumstances.is_starting:
+            self._startup_origins.add(report.origin)
+        if reason or self._classifies_errors:
+            return reason
+        return None if watched.server is not None and counted_before_planner_11(report) else "planner"
 
     def _without_framework(self, report: Report) -> Report:
         """Treat the code of a course's framework as part of the runtime."""
@@ -234,7 +305,7 @@ class LogWatcher:
 
     def _event(self, watched: _Watched, found: Found[Circumstances]) -> Crashed:
         report, text, circumstances = found
-        name = watched.server.name
+        name = watched.name
         if not circumstances.excuse:
             setting = watched.patterns.setting_to_ignore(report.ignore_pattern)
             self._advice.setdefault(setting, f"to ignore the report of {name}, {setting}")
@@ -242,7 +313,7 @@ class LogWatcher:
         error_line = next((line for line in lines if report.error in line), lines[0])
         return Crashed(
             name,
-            f"{name} logged {_DESCRIPTIONS[report.kind]}",
+            f"a process of {name} aborted" if report.kind == ABORT else f"{name} logged {_DESCRIPTIONS[report.kind]}",
             circumstances.excuse,
             report.traceback,
             details=f": {report.summary}",

@@ -48,6 +48,7 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
     """The time that a node takes to restart. 0 means unknown."""
     _assertions: Collector
     """Collects the assertions that the programs write. A subclass sets it."""
+    _log_watcher: LogWatcher
 
     def __init__(self, config: RuntimeConfig) -> None:
         self._config = config
@@ -121,7 +122,13 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
 
     def _watch_logs(self, now: Callable[[], int], *, is_simulated: bool) -> None:
         test = self._config.test
-        self._log_watcher = LogWatcher(now, self._injector.exit_ignore_reason, is_simulated=is_simulated)
+        self._log_watcher = LogWatcher(
+            now,
+            self._injector.exit_ignore_reason,
+            self._injector.effects.values,
+            is_simulated=is_simulated,
+            classifies_errors=test.rules.classifies_errors,
+        )
         if test.rules.scans_logs:
             patterns = patterns_in_options(test.options)
             for node in self._nodes.values():
@@ -188,6 +195,7 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
             effects=self.effects,
             facts=self._facts(),
             warnings=(*self._responses.warnings.values(), *self._unresponsive_warnings, *self._log_watcher.warnings()),
+            ignored_errors=self._log_watcher.ignored_errors,
             servers=ServerRecord(names=tuple(sorted(set(responders.values()))), asked=responders, roles=(), logs=()),
             trace=RuntimeLog(events=lambda: messages, keys=self._keys),
         )

@@ -41,6 +41,8 @@ class TracedNode(Node):
         self.assertions = assertions
         self.on_write: Callable[[int], None] = lambda _: None
         """Is called after it has changed a file, with the nanoseconds until that write ends."""
+        self.on_abort: Callable[[int], None] = lambda _: None
+        """Is called first if one of its child processes has aborted itself."""
         self._timers = simulation.timers
         self._on_output = on_output
         self._pending_slices: deque[Slice] = deque()
@@ -57,6 +59,8 @@ class TracedNode(Node):
 
     def _after_time_slice(self, time_slice: Slice, duration: int) -> None:
         self.assertions.poll(duration)
+        if time_slice.has_aborted:
+            self.on_abort(duration)
         if time_slice.has_written:
             self.on_write(duration)
         if time_slice.output or time_slice.closed or time_slice.code or time_slice.bug_signal:

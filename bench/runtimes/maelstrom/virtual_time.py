@@ -54,6 +54,7 @@ class SimulatedMaelstromRuntime(MaelstromRuntime):
         self._watch_logs(lambda: simulation.now, is_simulated=True)
         for name, node in traced.states.items():
             node.on_write = partial(self._log_watcher.read, name)
+            node.on_abort = partial(self._log_watcher.record_abort, name)
         # Let disk events and crash points in the programs trigger faults.
         simulation.fire = self._injector.fire_at_disk
         simulation.at_point = self._injector.at_point

@@ -39,6 +39,7 @@ def _open(config: RuntimeConfig) -> Simulation:
         beyond_tolerance=test.beyond_tolerance,
         observed=config.observed,
         moves=test.trace,  # a model checker's counterexample to follow
+        options=test.options,
     )
 
 

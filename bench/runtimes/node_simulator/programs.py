@@ -1,11 +1,15 @@
 """The interface through which the observer inspects a platform whose nodes are whole in-process programs."""
 
-from collections.abc import Sequence
-from typing import Protocol, runtime_checkable
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
+from splitbrain.nemesis.injection.injector import FaultInjector
 from splitbrain.systems.node import Node
 
 from ..assertions.collector import Collector
+
+if TYPE_CHECKING:
+    from ..crashes.watcher import LogWatcher
 
 
 @runtime_checkable
@@ -14,6 +18,12 @@ class Programs(Protocol):
 
     def report_to(self, assertions: Collector) -> None:
         """Send the assertions of the next run's servers to this collector."""
+        ...
+
+    def watch_logs(
+        self, now: Callable[[], int], injector: FaultInjector, options: Sequence[tuple[str, str]]
+    ) -> "LogWatcher":
+        """Return a watcher of the next run's nodes. `options` are those of `-o`."""
         ...
 
     def is_own(self, filename: str) -> bool:

@@ -32,7 +32,7 @@ from splitbrain.systems.random_streams import derive
 from splitbrain.systems.system import Deployment, FaultModel, Monitor, Remarks
 
 from ...definition.moves import parse
-from ..actions import Action, Arm, Healed, RuntimeEvent
+from ..actions import Action, Arm, Crashed, Healed, RuntimeEvent
 from ..activity import Activity
 from ..assertions.collector import Collector
 from ..base import BaseRuntime
@@ -74,6 +74,7 @@ class Simulation(BaseRuntime[FaultInjector]):
         trace: Retain the events. They are hashed either way.
         observed: Record each handler's effects, which takes several times as long.
         moves: A trace to follow at the start of the run.
+        options: The test's options, of which the log patterns apply to services.
     """
 
     restart = 0
@@ -94,6 +95,7 @@ class Simulation(BaseRuntime[FaultInjector]):
         pickle_nodes: bool = False,
         observed: bool = False,
         moves: Sequence[str] = (),
+        options: Sequence[tuple[str, str]] = (),
     ) -> None:
         self._log = EventLog(trace, inf if observed else MAX_UNCOMPRESSED_EVENTS)
         self._platform = deployment.platform
@@ -148,6 +150,8 @@ class Simulation(BaseRuntime[FaultInjector]):
             beyond_tolerance=beyond_tolerance,
         )
         simulator.attach(self._injector)
+        if isinstance(self._platform, Programs):
+            self._log_watcher = self._platform.watch_logs(lambda: simulator.now, self._injector, options)
         if codec:
             self._simulator.codec = Codec(
                 {type(node) for make in factories.values() for _, node in nested_nodes("", make())}
@@ -210,7 +214,11 @@ class Simulation(BaseRuntime[FaultInjector]):
         if self._steps_since_check > self._check_every:
             self._steps_since_check = 0
             self._shared.check()
-        return self.run(until, notes_roles=True)
+        events = self.run(until, notes_roles=True)
+        return events if self._log_watcher is None else [*self._log_watcher.settled(events), *events]
+
+    def last_crashes(self) -> Sequence[Crashed]:
+        return () if self._log_watcher is None else self._log_watcher.remaining()
 
     def run(self, until: int | None, *, notes_roles: bool = False) -> list[RuntimeEvent]:
         """Like `advance`, but faster: it does not check for shared state, and records roles only on request."""
@@ -270,13 +278,15 @@ class Simulation(BaseRuntime[FaultInjector]):
             unseeded=self._remarks.unseeded,
         )
 
-        warnings = (*self._remarks.warnings, *lost)
+        watcher = self._log_watcher
+        warnings = (*self._remarks.warnings, *(watcher.warnings() if watcher else ()), *lost)
         roles = role_spans(self._injector.role_changes, self.now)
         links = (link for host in self._hosts.values() for link in host.links.values())
         affected = [message for link in links for message in link.affected_messages()]
         record = RuntimeRecord(
             effects=self.effects,
             warnings=warnings,
+            ignored_errors=watcher.ignored_errors if watcher else (),
             logs=self.logs,
             roles=roles,
             trace=trace,

@@ -12,6 +12,7 @@ from splitbrain.systems.database import READS
 from ..assertions.collector import Collector
 from .import_path import ImportPath
 from .machine.directories import Directories
+from .node_logs import NodeLogs
 
 
 @dataclass(frozen=True)
@@ -60,6 +61,7 @@ class Cluster:
     misaddressed: dict[str, str] = field(default_factory=dict)
     linked: bool = False
     assertions: Collector | None = None
+    logs: NodeLogs | None = None
     knobs: dict[str, int] = field(default_factory=dict)  # The keyword arguments of `main`.
 
     @property

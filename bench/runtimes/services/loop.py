@@ -18,8 +18,6 @@ from contextlib import suppress
 from types import FrameType
 from typing import Any, Final
 
-from splitbrain.support.tracebacks import line_of
-
 from .machine.machine import Machine, PowerCut, here
 from .machine.unsupported import unsupported_error
 from .network.names import look_up
@@ -81,11 +79,10 @@ def _new_task(machine: Machine, loop: Any, coro: Any, *, name: Any = None, **opt
 
 
 def _log_error(machine: Machine, loop: Any, context: dict[str, Any]) -> None:
-    """Log an error, and record the first unhandled exception. I/O errors are exempt, because faults cause them."""
-    error = context.get("exception")
-    if isinstance(error, Exception) and not isinstance(error, OSError | EOFError) and not machine.dead:
-        machine.unhandled_error = machine.unhandled_error or f"{type(error).__name__} at {line_of(error)}"
+    """Log an error, and record its exception."""
     REAL_EXCEPTION_HANDLER(loop, context)
+    if isinstance(error := context.get("exception"), BaseException) and not machine.dead:
+        machine.on_exception(str(context.get("message")), error)
 
 
 async def _look_up(machine: Machine, loop: Any, host: Any, port: Any, **options: Any) -> Any:

@@ -51,6 +51,11 @@ class Service(Node):
         self.machine = machine = Machine(cast("Kernel", ctx), addresses, self.cluster.compat_flags)
         self.network = machine.network = Network(machine)
         self.network.misaddressed = self._misaddressed
+        if (logs := self.cluster.logs) is not None:
+            logs.boot(machine.name)
+            machine.on_line = partial(logs.write, machine.name)
+            machine.on_exception = partial(logs.record_exception, machine.name)
+            self.network.on_connection_end = partial(logs.end_connection, machine.name)
         self.scheduler = machine.scheduler = Scheduler(machine, self.run)
         self.scheduler.run()
 
@@ -91,6 +96,7 @@ class Service(Node):
         self.scheduler.run()
 
     def on_Fin(self, ctx: Kernel, src: str, msg: Fin) -> None:
+        self.network.on_connection_end()
         self.network.receive(src, msg)
         self.scheduler.run()
 

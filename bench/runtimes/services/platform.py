@@ -2,6 +2,7 @@
 
 import gc
 import sys
+import threading
 import warnings
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from types import FrameType
@@ -9,14 +10,17 @@ from typing import Any, Final
 
 from splitbrain.compat.flags import CompatFlags
 from splitbrain.histories.event import Invocation
+from splitbrain.nemesis.injection.injector import FaultInjector
 from splitbrain.support.tracebacks import file_of, is_own
 from splitbrain.systems.file_tree import GONE, Names
+from splitbrain.systems.log_patterns import patterns_in_options
 from splitbrain.systems.node import Context, Message, Node
 from splitbrain.systems.services.segments import refusal
 from splitbrain.systems.storage import without_numbers
 from splitbrain.systems.system import Remarks
 
 from ..assertions.collector import Collector
+from ..crashes.watcher import LogWatcher
 from .cluster import Cluster
 from .loop import first_task, waiting_frames
 from .machine import hashes
@@ -26,6 +30,7 @@ from .machine.memory import data_of
 from .machine.native_code import unseeded, with_assertions
 from .machine.write_lines import WriteLines
 from .network.network import Network
+from .node_logs import NodeLogs
 from .nodes import ServerNode, Service
 from .patches import loggers
 from .patches.install import Patches
@@ -66,6 +71,21 @@ class ServicePlatform:
     def report_to(self, assertions: Collector) -> None:
         """Send the servers' assertions to this collector."""
         self._cluster.assertions = assertions
+
+    def watch_logs(
+        self, now: Callable[[], int], injector: FaultInjector, options: Sequence[tuple[str, str]]
+    ) -> LogWatcher:
+        """Return a watcher of the nodes' output and uncaught exceptions."""
+        cluster = self._cluster
+        watcher = LogWatcher(
+            now,
+            injector.exit_ignore_reason,
+            injector.effects.values,
+            is_simulated=True,
+            classifies_errors=cluster.compat_flags.classifies_errors,
+        )
+        cluster.logs = NodeLogs(watcher, cluster.servers, patterns_in_options(options))
+        return watcher
 
     def __enter__(self) -> None:
         self._entered += 1
@@ -149,9 +169,6 @@ class ServicePlatform:
         """End the programs of these nodes and of the killed ones, and return the run's warnings."""
         services = [node for node in (*self._dead, *nodes) if isinstance(node, Service)]
         blocked = [(node.machine.name, line) for node in services if (line := node.scheduler.blocked_at())]
-        unhandled = {
-            node.machine.unhandled_error: node.machine.name for node in services if node.machine.unhandled_error
-        }
         imports = {name for node in services for name in node.machine.imports}
 
         for node in services:
@@ -169,15 +186,11 @@ class ServicePlatform:
             f"{name} blocked its event loop indefinitely at {line}; end that loop or await that call"
             for name, line in dict.fromkeys(blocked)
         )
-        raised = (
-            f"a task on {name} raised {error}, but the program continued; see the traceback in nodes/{name}.log"
-            for error, name in unhandled.items()
-        )
         unread = (
             f"the assertions in {package} are not checked, because all servers share it: add it to `packages`"
             for package in with_assertions(imports)
         )
-        return Remarks((*stuck, *raised, *unread, *filter(None, [self._cluster.loopback_advice])), unseeded(imports))
+        return Remarks((*stuck, *unread, *filter(None, [self._cluster.loopback_advice])), unseeded(imports))
 
 
 def _collect(nodes: list[Service]) -> None:
@@ -211,6 +224,7 @@ class _Process:
     def __init__(self) -> None:
         self._patches = Patches()
         self._streams: tuple[Any, ...] = ()
+        self._thread_hook = threading.excepthook
         self._was_gc_enabled = True
         self._was_gc_frozen = False
         self._warnings = warnings.catch_warnings()
@@ -223,6 +237,8 @@ class _Process:
         self._streams = sys.stdin, sys.stdout, sys.stderr, sys.argv
         sys.stdin, sys.stdout, sys.stderr = Input(sys.stdin), Output(sys.stdout), Output(sys.stderr)
         sys.argv = sys.argv[:1]  # Hide Splitbrain's own arguments.
+        # The hook of a host such as pytest would keep a thread's exception out of the node's log.
+        self._thread_hook, threading.excepthook = threading.excepthook, threading.__excepthook__
         loggers.install()
         SQLITE.install()
 
@@ -245,6 +261,7 @@ class _Process:
         hashes.remove()
         self._patches.remove()
         sys.stdin, sys.stdout, sys.stderr, sys.argv = self._streams
+        threading.excepthook = self._thread_hook
         loggers.remove()
         if not self._was_gc_frozen:
             gc.unfreeze()

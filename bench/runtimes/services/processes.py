@@ -28,6 +28,8 @@ T = TypeVar("T")
 class ServiceProcesses(Adapter):
     """Runs `main` in a process for each server."""
 
+    _is_generated = True
+
     def __init__(self, service: Declaration, knob_names: Sequence[str] = ()) -> None:
         self.service = service
         self._knob_names = knob_names

@@ -133,7 +133,7 @@ class StartedThread(Thread):
             run()
         except PowerCut:  # The node was killed.
             pass
-        except BaseException:
+        except BaseException:  # Python's hook prints it to the node's log, where the `LogWatcher` finds it.
             self.thread._invoke_excepthook(self.thread)
         finally:
             del self.thread.run

@@ -38,6 +38,7 @@ RUNS = {
         "log_service:system", 2, faults="faults/partition-kill.json", seed=2, servers=2, clients=1, **ONE_SECOND
     ),
     "service-kill": test("log_service:system", 6, faults="faults/kill.json", clients=1, **ONE_SECOND),
+    "dying-task": test("dying_task:system", 10, clients=1, **ONE_SECOND),
     "machine-2": test("servers:machine", 2),
     "machine-7": test("servers:machine", 7, faults="faults/power.json", **ONE_SECOND),
     "skipped-time": test("servers:machine", 8, faults="faults/idle.json", **ONE_SECOND),

@@ -95,11 +95,13 @@ def test_a_server_that_ignores_the_end_of_file_hangs_and_the_line_is_named() -> 
     assert any("s1 blocked its event loop" in each and "small_services.py:" in each for each in result.record.warnings)
 
 
-def test_an_exception_that_asyncio_only_logs_is_a_warning_unless_a_connection_failed() -> None:
+def test_an_exception_that_asyncio_only_logs_is_a_crash_unless_a_connection_failed() -> None:
     record = run_service("raising").record
-    assert record.grade == "valid"
-    (warning,) = (each for each in record.warnings if "a task on" in each)
-    assert warning.startswith("a task on s1 raised KeyError at small_services.py:")
+    assert record.grade == "crashed"
+    assert {(crash.origin.reason[:8], crash.origin.file) for crash in record.crashes} == {
+        ("KeyError", "small_services.py")
+    }
+    assert {error.reason for error in record.ignored_errors} == {"connection"}
 
 
 @pytest.mark.slow

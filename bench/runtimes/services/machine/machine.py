@@ -142,8 +142,10 @@ class Machine:
         self.thread_numbers, self.task_numbers = count(1), count(1)
         self.first_task: Any = None
         """A weak reference to its first task."""
-        self.unhandled_error = ""
-        """The first exception that ended one of its tasks and that asyncio only logged, with its line."""
+        self.on_line: Callable[[str], None] = lambda line: None
+        """Receives each line of its output."""
+        self.on_exception: Callable[[str, BaseException], None] = lambda message, error: None
+        """Receives each exception that asyncio only logs, with asyncio's message."""
         self.imports: set[str] = set()
         """The names of the modules that its code has imported."""
         self._partial_line = ""
@@ -239,6 +241,7 @@ class Machine:
         for line in lines:
             if not self.dead:
                 self.kernel.log(line)
+                self.on_line(line)
 
     def fail(self, error: Exception) -> None:
         """End the run with this error after the handler, unless an earlier error is pending."""

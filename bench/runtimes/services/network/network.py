@@ -60,6 +60,8 @@ class Network:
         """The nodes whose connections or datagrams have reached a socket."""
         self.misaddressed: Callable[[str], None] = lambda _: None
         """Called when a connection or datagram fails because the program used the loopback address."""
+        self.on_connection_end: Callable[[], None] = lambda: None
+        """Called when either side closes or resets a connection to another node."""
         self.default_timeout: float | None = None
         """The timeout of new sockets in seconds."""
 
@@ -154,7 +156,8 @@ class Network:
 
     def forget(self, stream: Stream) -> None:
         """Remove a stream from this node's connection table."""
-        self.connections.pop(stream.name, None)
+        if self.connections.pop(stream.name, None) is not None:
+            self.on_connection_end()
 
     def _free_port(self, kind: int) -> int:
         while True:

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.bench.runtimes.crashes.expected_errors import is_expected, may_be_truncation
+from splitbrain.bench.runtimes.crashes.explanation import Circumstances, ignore_reason
 from splitbrain.bench.runtimes.crashes.report import Report
 from splitbrain.bench.runtimes.crashes.scanner import MAX_LINE_BYTES, Scanner
 
@@ -42,10 +42,12 @@ HARMLESS = sorted(CAPTURED.keys() - FAILURES.keys())
 
 
 def scan(text: str, *patterns: str, size: int = 1 << 16) -> list[Report]:
+    """Return the reports that count during a fault."""
     scanner = Scanner([*map(re.compile, patterns)])
     data = text.encode()
     found = [each for start in range(0, len(data), size) for each in scanner.feed(data[start : start + size], int)]
-    return [each.report for each in (*found, *scanner.finish(int)) if not each.report.may_be_truncation]
+    reports = (each.report for each in (*found, *scanner.finish(int)))
+    return [report for report in reports if not ignore_reason(report, Circumstances(is_disturbed=True))]
 
 
 @pytest.mark.parametrize("name", FAILURES)
@@ -121,30 +123,6 @@ def test_the_pattern_that_ignores_a_line_allows_only_other_numbers():
 def test_an_exception_class_may_have_any_name():
     [report] = scan(CAPTURED["python3.11-thread"].replace("KeyError: 'quota'", "LogGap: no entry"))
     assert report.error == "LogGap: no entry"
-
-
-@pytest.mark.parametrize(
-    ("error", "code", "expected"),
-    [
-        ("redis.exceptions.ConnectionError: Error while reading from socket", "", True),
-        ("psycopg.OperationalError: consuming input failed: server closed the connection unexpectedly", "", True),
-        ("OSError: [Errno 28] No space left on device", "", True),
-        ("OSError: [Errno 9] Bad file descriptor", "listener.accept()", True),
-        ("OSError: [Errno 9] Bad file descriptor", "os.fsync(journal)", False),
-        ("EOFError: Ran out of input", "pickle.load(stream)", True),
-        ("EOFError: Ran out of input", "pickle.load(open('snapshot', 'rb'))", False),
-        ("FileNotFoundError: [Errno 2] No such file or directory: 'log'", "", False),
-        ("KeyError: 'connection reset'", "", False),
-        ("reading the request: EOF", "", True),
-        ("wal corrupt: EOF before the commit index", "", False),
-        ("AttributeError: 'ConnectionError' object has no attribute 'peer'", "", False),
-        ('java.lang.NullPointerException: Cannot invoke "java.net.Socket.close()"', "", False),
-        ('java.lang.NullPointerException: the return value of "java.io.BufferedReader.readLine()" is null', "", True),
-    ],
-)
-def test_expected_errors(error, code, expected):
-    tests = (is_expected, may_be_truncation)
-    assert any(test(error, error_class=error.partition(":")[0], code=code) for test in tests) == expected
 
 
 def test_the_order_of_a_races_accesses_does_not_change_its_origin():

@@ -7,7 +7,8 @@ import pytest
 
 from splitbrain import Adapter, Http, UsageError, external, store
 from splitbrain.bench.runtimes.actions import Crashed
-from splitbrain.bench.runtimes.crashes.watcher import MAX_REPORTS, SETTLE_NS, LogWatcher
+from splitbrain.bench.runtimes.crashes.ignored_errors import MAX_REPORTS
+from splitbrain.bench.runtimes.crashes.watcher import SETTLE_NS, LogWatcher
 from splitbrain.systems.framework import Framework
 from splitbrain.systems.log_patterns import log_patterns, patterns_in_options
 
@@ -140,11 +141,29 @@ def test_a_labs_framework_is_not_blamed(server):
 
 @pytest.mark.parametrize("name", ["python3.11-json", "python3.11-unpack", "go1.19-eof", "java17-eof", "rust1.95-eof"])
 @pytest.mark.parametrize(("ignore_in_log", "warnings"), [((), 1), (["EOF|Eof|JSON|unpack"], 0)])
-def test_truncated_input_is_a_warning(name, ignore_in_log, warnings, server):
+def test_truncated_input_is_a_warning_once_a_client_has_given_up(name, ignore_in_log, warnings, server):
     watcher = server.watch(ignore_in_log=ignore_in_log)
+    server.settle()
+    watcher.record_client_timeout()
     server.write((CAPTURED / f"{name}.txt").read_text() * 2)
     assert watcher.remaining() == []
     assert ["a closed connection can cause it" in text for text in watcher.warnings()] == [True] * warnings
+    assert [(error.reason, error.count) for error in watcher.ignored_errors] == [("ambiguous", 2)]
+
+
+@pytest.mark.parametrize("follows_probe", [False, True])
+def test_an_end_of_input_counts_unless_a_readiness_probe_has_caused_it_too(follows_probe, server):
+    text = (CAPTURED / "rust1.95-eof.txt").read_text()
+    server.write(text if follows_probe else "")
+    assert server.settle() == []
+    server.write(text)
+    assert len(server.watcher.remaining()) == (0 if follows_probe else 1)
+
+
+def test_ignored_errors_are_all_counted_in_bounded_memory(server):
+    server.write("".join(THREAD.replace("line 4,", f"line {line},") for line in range(100, 150)).replace("Key", "SSL"))
+    assert server.watcher.remaining() == []
+    assert [error.count for error in server.watcher.ignored_errors] == [1] * MAX_REPORTS + [50 - MAX_REPORTS]
 
 
 def test_a_frame_of_the_runtime_ignores_nothing(server):

@@ -73,6 +73,7 @@ inline void on_kill(Thread& thread) {
     bool is_for_thread = has_tgid || thread.call() == SYS_tkill;
     // tgkill(process, thread, signal); kill(process, signal). Signal 0 only tests whether the target exists.
     int signal = thread.argument(has_tgid ? 2 : 1);
+    if (signal == SIGABRT) thread.process.has_sent_abort = true;
     if (signal != SIGKILL && (!signal || is_for_thread || thread.id == thread.process.id)) return;
     execute(thread, thread.call());
     thread.wait.emplace().is_woken = true;  // Return to the scheduler, but stay runnable.

@@ -1,0 +1,90 @@
+"""The one rule for a server's uncaught errors and aborts, in every mode: `ignore_reason`.
+
+For example, a thread dies of `JSONDecodeError: Unterminated string`. After a kill of its peer, a broken connection
+explains that. Before any fault or timeout nothing does, so it is a crash.
+"""
+
+from typing import Final, NamedTuple
+
+from splitbrain.reports.model.ignored_error import IgnoreReason
+from splitbrain.reports.model.origin import ABORT
+
+from .error_kinds import ErrorKind
+from .report import Catcher, Report
+
+_CERTAIN_REASONS: Final[dict[ErrorKind, IgnoreReason]] = {
+    ErrorKind.CONNECTION: "connection",
+    ErrorKind.DISK: "disk",
+    ErrorKind.SHUTDOWN: "shutdown",
+}
+
+
+class Circumstances(NamedTuple):
+    """The state of the run when a report was logged.
+
+    Attributes:
+        time: When it was logged, in nanoseconds.
+        read_at: When it was read. In real time, that is somewhat later.
+        excuse: The fault type that permits the server to exit, or "".
+        may_exit: Whether the server need not run, as under a restart policy.
+        is_starting: Whether readiness probes, which close their connections, were still in use.
+        is_disturbed: Whether a fault had begun, a client had given up, or the server's peers were still starting.
+        has_disk_errors: Whether a fault had made the server's file operations fail.
+        has_ended_connection: Whether any connection of the server had ended. None if the runtime cannot see that.
+        is_client: Whether the node is a client.
+    """
+
+    time: int = 0
+    read_at: int = 0
+    excuse: str = ""
+    may_exit: bool = False
+    is_starting: bool = False
+    is_disturbed: bool = False
+    has_disk_errors: bool = False
+    has_ended_connection: bool | None = None
+    is_client: bool = False
+
+
+def ignore_reason(report: Report, circumstances: Circumstances) -> IgnoreReason | None:
+    """Return why a correct server may log this report. Without a reason, it is a crash."""
+    if reason := _CERTAIN_REASONS.get(report.error_kind):
+        return reason
+    if circumstances.is_client:
+        return "client"
+    if report.is_in_main_thread and circumstances.may_exit:
+        return "routine-exit"
+    if report.kind == ABORT and circumstances.has_disk_errors:  # PostgreSQL does this, and recovers.
+        return "disk"
+    if _may_follow_lost_connection(report.error_kind, circumstances):
+        return "ambiguous"
+    if report.catcher is Catcher.UNKNOWN:
+        return "maybe-handled"
+    if report.catcher is Catcher.FRAMEWORK and report.error_kind is not ErrorKind.PROGRAMMING:
+        return "framework"  # It also logs the errors that faults cause, such as a lost database.
+    return None
+
+
+def needs_warning(report: Report, reason: IgnoreReason) -> bool:
+    """Return whether the ignored report may be a bug nevertheless. A server's routine exits have their own warning."""
+    return report.kind == ABORT or reason not in (*_CERTAIN_REASONS.values(), "routine-exit")
+
+
+def counted_before_planner_11(report: Report) -> bool:
+    """Return whether release 0.12 failed a run of external programs for this report."""
+    return report.catcher is Catcher.RUNTIME and report.kind != ABORT and report.error_kind >= ErrorKind.OTHER
+
+
+def _may_follow_lost_connection(kind: ErrorKind, circumstances: Circumstances) -> bool:
+    has_ended = circumstances.has_ended_connection
+    match kind:
+        case ErrorKind.END_OF_REQUESTS | ErrorKind.END_OF_INPUT if has_ended is not None:
+            return has_ended
+        case ErrorKind.END_OF_REQUESTS:
+            return True
+        case ErrorKind.END_OF_INPUT:
+            return circumstances.is_disturbed or circumstances.is_starting
+        case ErrorKind.TRUNCATED_INPUT:
+            return circumstances.is_disturbed and has_ended is not False
+        case ErrorKind.STALLED_CALL:
+            return circumstances.is_disturbed
+    return False

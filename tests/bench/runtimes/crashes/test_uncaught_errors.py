@@ -1,0 +1,106 @@
+"""An uncaught error or an abort has the same verdict in every mode, and an ignored one is still counted."""
+
+import json
+import subprocess
+from pathlib import Path
+
+import logging_stores
+import pytest
+from traced import needs_tracer, require
+
+from splitbrain import Fault, Request, run
+
+pytestmark = [pytest.mark.slow, needs_tracer, pytest.mark.usefixtures("in_tmp_path")]
+
+MODES = ["simulated", pytest.param("real", marks=pytest.mark.real_time)]
+WRITES = [Request("write", "x", value, 0, None) for value in range(1, 14)]
+"""Requests without a time are all sent, however slow the machine is."""
+CRASHED = None
+CASES = {
+    # The system, its option `bug`, and the reason why its error is ignored
+    "forked assert": ("logging_stores:forking", "assert", CRASHED),
+    "forked double free": ("logging_stores:forking", "double-free", CRASHED),
+    "service task": ("logging_service:task", "", CRASHED),
+    "service thread": ("logging_service:thread", "", CRASHED),
+    "service unpacking": ("logging_service:unpack", "", CRASHED),
+    "service framework": ("logging_service:framework", "", CRASHED),
+    "service connection": ("logging_service:lost_connection", "", "connection"),
+    "torn file": ("logging_stores:system", "torn_file", CRASHED),
+    "unpacking": ("logging_stores:system", "unpack", CRASHED),
+    "own timeout": ("logging_stores:system", "lock_timeout", CRASHED),
+    "bad descriptor": ("logging_stores:system", "bad_descriptor", CRASHED),
+    "framework bug": ("logging_stores:system", "frameworks/gin1.8-bug", CRASHED),
+    "framework error": ("logging_stores:system", "frameworks/flask3.1-other", "framework"),
+    "grpc peer": ("logging_stores:system", "peers/grpcio-down", "connection"),
+    "httpx peer": ("logging_stores:system", "peers/httpx-dies", "connection"),
+}
+
+
+def run_case(system, bug="", mode="simulated", options=(), **more):
+    if system.endswith("forking"):
+        require("cc")
+        source = Path(logging_stores.__file__).with_name("failing_handlers.c")
+        subprocess.run(["cc", "-o", "failing_handlers", source], check=True)
+        more["binaries"] = {"failing_handlers": str(Path("failing_handlers").resolve())}
+    more = {"faults": "none", "requests": WRITES, "time": "200ms", "timeout": "10s", "clients": 1, **more}
+    if mode == "real":
+        more["network"] = "loopback"
+    options = dict(options) | ({"bug": bug} if bug else {})
+    return run(system, seed=1, mode=mode, options=options, trials=False, **more).record
+
+
+def reasons_in(record):
+    return [error.reason for error in record.ignored_errors]
+
+
+@pytest.mark.parametrize("mode", MODES)
+@pytest.mark.parametrize("case", CASES)
+def test_an_error_has_one_verdict_in_both_modes(case, mode):
+    system, bug, reason = CASES[case]
+    record = run_case(system, bug, mode)
+    if reason is CRASHED:
+        assert (record.grade, len(record.crashes), reasons_in(record)) == ("crashed", 1, [])
+    else:
+        assert (record.grade, record.crashes, reasons_in(record)) == ("valid", (), [reason])
+        assert any(record.ignored_errors[0].error in text for text in record.warnings) == (reason == "framework")
+
+
+@pytest.mark.parametrize("case", ["forked assert", "service task", "torn file", "own timeout", "framework bug"])
+def test_an_earlier_planner_only_warns(case):
+    record = run_case(*CASES[case][:2], planner=10)
+    assert (record.crashes, reasons_in(record)) == ((), ["planner"])
+
+
+@pytest.mark.parametrize(("bug", "errors"), [("abort", ["abort"]), ("aborted-worker", [])])
+def test_the_simulator_sees_a_silent_abort_unless_another_process_sent_it(bug, errors):
+    assert [crash.origin.error for crash in run_case("logging_stores:forking", bug).crashes] == errors
+
+
+def test_the_simulator_sees_a_tasks_exception_that_the_service_does_not_log():
+    [crash] = run_case("logging_service:unlogged").crashes
+    assert (crash.origin.file, crash.origin.function) == ("uncaught_errors.py", "key_error")
+
+
+@pytest.mark.parametrize("mode", MODES)
+def test_a_service_accepts_the_option_that_ignores_its_error(mode):
+    [advice] = [text for text in run_case("logging_service:task", mode=mode).warnings if "ignore_in_log" in text]
+    assert " -o " in advice
+    record = run_case("logging_service:task", mode=mode, options={"ignore_in_log": "KeyError"})
+    assert (record.grade, [crash.excuse for crash in record.crashes]) == ("valid", ["ignore_in_log"])
+
+
+@pytest.mark.parametrize(
+    ("system", "bug", "reasons"),
+    [("logging_stores:system", "unpack", ["ambiguous"]), ("logging_service:unpack", "", [])],
+)
+def test_a_fault_explains_truncated_input_unless_the_simulator_saw_no_connection_end(system, bug, reasons):
+    record = run_case(system, bug, schedule=[Fault(family="pause", on="all", at=0, lasts="1ms")])
+    assert (reasons_in(record), bool(record.crashes)) == (reasons, not reasons)
+
+
+def test_ignored_errors_are_counted_in_json_and_listed_with_verbose(cli):
+    command = "run logging_service:lost_connection --faults none --operations 60 --seed 1"
+    [error] = json.loads(cli(f"{command} --json").stdout)["ignored_errors"]
+    assert (error["node"], error["reason"], error["count"]) == ("s1", "connection", 2)
+    assert error["error"] in cli(f"{command} -v").stdout
+    assert error["error"] not in cli(command).stdout

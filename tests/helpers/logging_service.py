@@ -1,0 +1,69 @@
+"""Asyncio services whose task or thread dies at a write of the value 10. See uncaught_errors.py."""
+
+import asyncio
+import logging
+import threading
+
+from uncaught_errors import BUGS, print_captured
+
+from splitbrain import service
+
+
+async def serve(port, fail):
+    data = {}
+
+    async def handle(reader, writer):
+        while (line := await reader.readline()).endswith(b"\n"):
+            verb, key, *value = line.decode().split()
+            if verb == "SET":
+                data[key] = value[0]
+            if value == ["10"]:
+                fail()
+            writer.write(f"{data.get(key)}\n".encode())
+
+    await (await asyncio.start_server(handle, "0.0.0.0", port)).serve_forever()
+
+
+def in_task(bug):
+    async def task():
+        bug()
+
+    asyncio.get_running_loop().create_task(task())
+
+
+def in_thread(bug):
+    thread = threading.Thread(target=bug)
+    thread.start()
+    thread.join()
+
+
+def without_logging(bug):
+    logging.getLogger("asyncio").addHandler(logging.NullHandler())
+    in_task(bug)
+
+
+class Session:
+    async def open(self, site):
+        self.reader, self.writer = await asyncio.open_connection(site.address, site.port)
+
+    async def invoke(self, op):
+        self.writer.write(f"GET {op.key}\n".encode() if op.f == "read" else f"SET {op.key} {op.input}\n".encode())
+        reply = (await self.reader.readuntil()).strip()
+        return int(reply) if op.f == "read" and reply.isdigit() else None
+
+
+def declare(name, fail):
+    async def main(server, port, peers, directory):
+        await serve(port, fail)
+
+    main.__name__ = main.__qualname__ = f"{name}_main"
+    globals()[main.__name__] = main
+    return service(name, main, Session, workloads="read_write", servers=1)
+
+
+task = declare("task", lambda: in_task(BUGS["key_error"]))
+thread = declare("thread", lambda: in_thread(BUGS["key_error"]))
+unlogged = declare("unlogged", lambda: without_logging(BUGS["key_error"]))
+unpack = declare("unpack", lambda: in_task(BUGS["unpack"]))
+lost_connection = declare("lost_connection", lambda: [in_task(BUGS["lost_connection"]) for _ in range(2)])
+framework = declare("framework", lambda: print_captured("frameworks/uvicorn0.59-bug"))
