@@ -37,6 +37,14 @@ def in_thread(bug):
     thread.join()
 
 
+def in_future(bug):
+    """Fail a future whose waiter is gone, as a deposed leader does."""
+    try:
+        bug()
+    except Exception as error:
+        asyncio.get_running_loop().create_future().set_exception(error)
+
+
 def without_logging(bug):
     logging.getLogger("asyncio").addHandler(logging.NullHandler())
     in_task(bug)
@@ -63,6 +71,7 @@ def declare(name, fail):
 
 task = declare("task", lambda: in_task(BUGS["key_error"]))
 thread = declare("thread", lambda: in_thread(BUGS["key_error"]))
+future = declare("future", lambda: in_future(BUGS["key_error"]))
 unlogged = declare("unlogged", lambda: without_logging(BUGS["key_error"]))
 unpack = declare("unpack", lambda: in_task(BUGS["unpack"]))
 lost_connection = declare("lost_connection", lambda: [in_task(BUGS["lost_connection"]) for _ in range(2)])

@@ -49,6 +49,9 @@ class IgnoredErrors:
             entry = entries.setdefault(None, _Entry("other errors"))
         entry.counts[source] += 1
 
+    def forget_warning(self, report: Report) -> None:
+        self._warnings.pop(report.origin, None)
+
     def warn(self, node: str, report: Report, reason: IgnoreReason) -> None:
         """Keep one warning for each origin, whichever servers log it."""
         if len(self._warnings) < MAX_REPORTS:

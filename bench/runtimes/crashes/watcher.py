@@ -80,6 +80,8 @@ class _Watched:
     is_client: bool = False
     start_offset: int = 0
     abort_logged_at: int | None = None
+    last_fatal: Found[Circumstances] | None = None
+    """The last ignored report after which the server may exit."""
     held: list[Found[Circumstances]] = field(default_factory=list)
     seen: set[tuple[Origin, str]] = field(default_factory=set)
     counts: Counter[str] = field(default_factory=Counter)
@@ -260,6 +262,8 @@ class LogWatcher:
                 self._ignored.add(watched.name, report, reason, source)
                 if needs_warning(report, reason) and not is_known:
                     self._ignored.warn(watched.name, report, reason)
+                if report.is_in_main_thread:
+                    watched.last_fatal = Found(report, text, circumstances)
                 continue
             excuse = IGNORE_IN_LOG if is_known else circumstances.excuse
             if watched.counts[excuse] < MAX_REPORTS and (key := (report.origin, excuse)) not in watched.seen:
@@ -289,6 +293,8 @@ class LogWatcher:
 
     def _forget_fatal_report(self, watched: _Watched, crash: Crashed, now: int) -> None:
         """A crash already quotes the report that directly precedes it. An excuse of only the exit must not hide it."""
+        if watched.last_fatal and watched.last_fatal.stamp.read_at > now - SETTLE_NS:
+            self._ignored.forget_warning(watched.last_fatal.report)  # It would contradict the verdict.
         if not watched.held or watched.held[-1].stamp.read_at <= now - SETTLE_NS:
             return
         report, _, circumstances = watched.held[-1]

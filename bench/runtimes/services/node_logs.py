@@ -2,10 +2,13 @@
 
 import traceback
 from collections.abc import Container
+from dataclasses import replace
 
 from splitbrain.systems.log_patterns import LogPatterns
 
-from ..crashes.python import parse_traceback
+from ..crashes.error_kinds import kind_of
+from ..crashes.python import ASYNCIO_HEADER, parse_traceback
+from ..crashes.report import Catcher, Report
 from ..crashes.watcher import LogWatcher
 from .machine.machine import outside
 
@@ -37,5 +40,10 @@ class NodeLogs:
         """Record an exception that asyncio logs. The program's logging settings may reformat or discard that."""
         with outside():
             lines = "".join(traceback.format_exception(error)).splitlines()
-            if report := parse_traceback(lines):
-                self._watcher.record(name, report, "\n".join((message, *lines)))
+            # An exception that was never raised has no traceback.
+            kind = kind_of(lines[-1], error_class=type(error).__name__)
+            bare = Report("uncaught exception", lines[-1], error_kind=kind, catcher=Catcher.UNKNOWN)
+            report = parse_traceback(lines) or bare
+            if not ASYNCIO_HEADER.match(message):  # For example, the program has failed a future whose waiter is gone.
+                report = replace(report, catcher=Catcher.UNKNOWN)
+            self._watcher.record(name, report, "\n".join((message, *lines)))

@@ -81,6 +81,11 @@ def test_the_simulator_sees_a_tasks_exception_that_the_service_does_not_log():
     assert (crash.origin.file, crash.origin.function) == ("uncaught_errors.py", "key_error")
 
 
+def test_a_failed_future_without_a_waiter_is_no_crash():
+    record = run_case("logging_service:future")
+    assert (record.grade, reasons_in(record)) == ("valid", ["maybe-handled"])
+
+
 @pytest.mark.parametrize("mode", MODES)
 def test_a_service_accepts_the_option_that_ignores_its_error(mode):
     [advice] = [text for text in run_case("logging_service:task", mode=mode).warnings if "ignore_in_log" in text]

@@ -95,6 +95,15 @@ def test_a_server_that_may_exit_may_end_its_main_thread(server, text, may_exit, 
     assert len(server.settle()) == count
 
 
+@pytest.mark.parametrize(("delay", "warnings"), [(0, 0), (SETTLE_NS, 1)])
+def test_an_ignored_abort_is_a_warning_unless_its_exit_is_reported(server, delay, warnings):
+    server.may_exit = True
+    server.write("free(): invalid pointer\n")
+    server.now += delay
+    assert server.watcher.settled([Crashed("n1", "n1 crashed while shutting down")]) == []
+    assert len([*server.watcher.warnings()]) == warnings
+
+
 def test_ignored_reports_do_not_crowd_out_a_failure(server):
     server.watch(ignore_in_log=["KeyError"])
     server.write("".join(THREAD.replace("line 4,", f"line {line},") for line in range(100, 150)) + PANIC)
