@@ -57,6 +57,10 @@ def test_erlang_crashes_are_grouped_by_their_reason(exit_with):
     assert exit_with(segment).origin == exit_with(segment.replace("17", "4")).origin
 
 
+def test_another_exit_does_not_join_a_stored_group_without_a_reason(exit_with):
+    assert not exit_with("FATAL the log is torn\n").has_key("crash: exit code 1")
+
+
 @pytest.mark.parametrize("name", ERLANG)
 def test_an_erlang_crash_is_recognized_as_release_0_12_stored_it(name, exit_with):
     failure = exit_with(ERLANG[name])

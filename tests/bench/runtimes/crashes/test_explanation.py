@@ -72,6 +72,13 @@ def test_another_grpc_status_counts():
     assert ignore_reason(report, DISTURBED) is None
 
 
+@pytest.mark.parametrize(("statement", "reason"), [("link.recv(1)", "connection"), ("raise TimeoutError", None)])
+def test_a_timeout_needs_a_fault_only_if_the_program_raises_it(statement, reason):
+    frame = f'  File "/src/app.py", line 4, in wait\n    {statement}'
+    [report] = scan(f"Exception in thread a:\nTraceback (most recent call last):\n{frame}\nTimeoutError\n")
+    assert ignore_reason(report, QUIET) == reason
+
+
 def test_a_handled_exception_after_a_response_with_status_500_is_no_report():
     assert scan(FRAMEWORKS["django5.2-bug"].replace("Traceback", "no quota, using the default\nTraceback")) == []
 

@@ -2,13 +2,16 @@
 
 from dataclasses import dataclass
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
-from splitbrain import Adapter, Http, UsageError, external, store
+from splitbrain import Adapter, Http, Test, UsageError, external, store
 from splitbrain.bench.runtimes.actions import Crashed
+from splitbrain.bench.runtimes.adapters.watched_logs import _patterns_of
 from splitbrain.bench.runtimes.crashes.ignored_errors import MAX_REPORTS
 from splitbrain.bench.runtimes.crashes.watcher import SETTLE_NS, LogWatcher
+from splitbrain.nemesis.fault import Effect
 from splitbrain.systems.framework import Framework
 from splitbrain.systems.log_patterns import log_patterns, patterns_in_options
 
@@ -30,8 +33,10 @@ class Server:
     excuse: str = ""
     may_exit: bool = False
 
-    def watch(self, fail_on_log=(), ignore_in_log=(), framework=None) -> LogWatcher:
-        self.watcher = LogWatcher(lambda: self.now, lambda _: self.excuse, is_simulated=True, framework=framework)
+    def watch(self, fail_on_log=(), ignore_in_log=(), framework=None, effects=()) -> LogWatcher:
+        self.watcher = LogWatcher(
+            lambda: self.now, lambda _: self.excuse, lambda: effects, is_simulated=True, framework=framework
+        )
         self.watcher.watch(self, log_patterns(fail_on_log, ignore_in_log), self.log.parent, lambda: self.may_exit)
         return self.watcher
 
@@ -102,6 +107,30 @@ def test_an_ignored_abort_is_a_warning_unless_its_exit_is_reported(server, delay
     server.now += delay
     assert server.watcher.settled([Crashed("n1", "n1 crashed while shutting down")]) == []
     assert len([*server.watcher.warnings()]) == warnings
+
+
+@pytest.mark.parametrize(
+    ("family", "target", "count"), [("files.full", "n1", 0), ("files.full", "n2", 1), ("pause", "n1", 1)]
+)
+def test_only_a_servers_own_disk_errors_explain_its_abort(server, family, target, count):
+    server.watch(effects=[Effect(unit=0, family=family, targets=(target,))])
+    server.watcher.record_abort("n1", 0)
+    assert len(server.settle()) == count
+
+
+@pytest.mark.parametrize(("message", "count"), [("read: Connection reset by peer", 0), ("map::at", 1)])
+def test_an_abort_is_classified_by_its_last_output(server, message, count):
+    server.log.write_text(f"terminate called after throwing an instance of 'std::exception'\n  what():  {message}\n")
+    server.watcher.record_abort("n1", 0)
+    assert [message in event.details for event in server.settle()] == [True] * count
+
+
+@pytest.mark.parametrize(("name", "is_option"), [("etcd", True), ("mine.py", False)])
+def test_the_advice_for_a_bundled_adapter_is_an_option(name, is_option):
+    adapter = Adapter()
+    server = SimpleNamespace(database=adapter, adapter=adapter, site=None)
+    config = SimpleNamespace(test=Test(name), system=SimpleNamespace(lab=None))
+    assert _patterns_of(server, config).setting_to_ignore("x").startswith("pass -o") == is_option
 
 
 def test_ignored_reports_do_not_crowd_out_a_failure(server):
