@@ -17,6 +17,7 @@ from .support import module_path
 module_path.initialize()
 del module_path
 
+import sys as _sys
 from importlib import import_module
 from typing import TYPE_CHECKING
 
@@ -218,4 +219,10 @@ def __getattr__(name: str) -> object:
 
 
 def __dir__() -> list[str]:
-    return sorted({*globals(), *_HOME})
+    """List the names that are not loaded yet too, except for freezegun.
+
+    It reads every listed name of every module after it has replaced `datetime`, and importing pandas then crashes.
+    """
+    caller = _sys._getframe().f_back
+    is_freezegun = caller is not None and caller.f_globals.get("__package__") == "freezegun"
+    return sorted({*globals(), *(() if is_freezegun else _HOME)})
