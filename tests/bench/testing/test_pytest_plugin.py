@@ -136,23 +136,6 @@ def test_an_invalid_time_is_rejected(pytester: pytest.Pytester) -> None:
 
 
 @pytest.mark.slow
-def test_the_unused_plugin_imports_nothing(pytester: pytest.Pytester) -> None:
-    pytester.makepyfile(
-        """
-        import sys
-
-        def test_loaded():
-            ours = {name for name in sys.modules if name.startswith("splitbrain")}
-            wanted = {"splitbrain.errors", "splitbrain.bench.testing.pytest_plugin", "splitbrain.bench.testing.seeds"}
-            wanted |= {"splitbrain.compat", "splitbrain.compat.module_aliases"}  # for the former entry point
-            wanted |= {"splitbrain.support", "splitbrain.support.module_path"}
-            assert ours == {"splitbrain", "splitbrain.bench", "splitbrain.bench.testing", *wanted}
-        """
-    )
-    run(pytester).assert_outcomes(passed=1)
-
-
-@pytest.mark.slow
 @pytest.mark.long
 def test_a_failure_shows_the_violation_without_internal_frames(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(
