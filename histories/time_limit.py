@@ -4,8 +4,9 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from math import inf
-from time import monotonic
 from typing import Final, TypeVar
+
+from splitbrain.support.real_time import monotonic
 
 T = TypeVar("T")
 

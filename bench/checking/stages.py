@@ -5,7 +5,6 @@ Each stage is reported immediately, so an interrupt loses only the later stages.
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from time import monotonic
 from typing import TYPE_CHECKING, Final
 
 from msgspec import Struct
@@ -15,6 +14,7 @@ from splitbrain.checkers.input_validation import validate_and_check
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.history import History
 from splitbrain.support.interrupts import INTERRUPTS
+from splitbrain.support.real_time import monotonic
 
 from .grades import first_weaker_guarantees
 

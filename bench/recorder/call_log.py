@@ -7,11 +7,12 @@ import threading
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import partial
-from time import perf_counter_ns
 from types import FrameType
 from typing import Any, TypeAlias
 
 from msgspec import Struct
+
+from splitbrain.support.real_time import perf_counter_ns
 
 from .guards import Guard, is_guard
 from .shaking import Shaker
@@ -59,11 +60,6 @@ class Return(Struct, frozen=True):
     """Whether it was cancelled only because its event loop ended."""
 
 
-class _ThreadState(threading.local):
-    def __init__(self) -> None:
-        self.identity = CallingThread(threading.get_ident(), threading.current_thread().name)
-
-
 class CallLog:
     """The events are in real-time order at any clock resolution. They need no lock, because `list.append` is atomic."""
 
@@ -73,7 +69,7 @@ class CallLog:
         self._target = target
         self._shaker = shaker
         self._may_return_guard = may_return_guard
-        self._thread = _ThreadState()
+        self._local = threading.local()  # No subclass, because gevent may replace the class after this import.
         self._tracebacks = Tracebacks()
         self._reopened: set[Call] = set()
         self._executors: dict[Call, Caller] = {}  # the thread or task that is now inside each call
@@ -106,7 +102,7 @@ class CallLog:
 
     def caller(self) -> Caller:
         task = asyncio.current_task() if asyncio._get_running_loop() else None
-        return task or self._thread.identity
+        return task or self._thread()
 
     def start(
         self, caller: Caller, name: str, method: Any, args: Sequence[object], kwargs: Mapping[str, object]
@@ -158,7 +154,7 @@ class CallLog:
     @contextmanager
     def running(self, call: Call, block: FrameType | None = None) -> Iterator[None]:
         """Shake the body of a call, and log its exception. `block` is the body's frame, if it may contain `await`."""
-        self._executors[call] = self.caller() if block else self._thread.identity
+        self._executors[call] = self.caller() if block else self._thread()
         try:
             with self._shaker.during_call(call.name, block):
                 yield
@@ -178,6 +174,12 @@ class CallLog:
             raise
         finally:
             del self._executors[call]
+
+    def _thread(self) -> CallingThread:
+        if not hasattr(self._local, "thread"):
+            self._local.thread = CallingThread(threading.get_ident(), threading.current_thread().name)
+        thread: CallingThread = self._local.thread
+        return thread
 
     def _finish(self, call: Call, result: Any) -> object:
         is_future = isinstance(result, asyncio.Future | concurrent.futures.Future)

@@ -9,9 +9,10 @@ import threading
 from collections.abc import Hashable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from random import Random
-from time import sleep
 from types import FrameType
 from typing import Final
+
+from splitbrain.support.real_time import sleep
 
 from .stepping import stepping
 

@@ -6,8 +6,7 @@ A waiting call has had no effect yet. So a consumer is stuck if the completed ca
 import asyncio
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence, Set
-from threading import Thread
-from time import monotonic, sleep
+from threading import Event, Thread
 from typing import Final
 
 from msgspec.structs import replace
@@ -43,10 +42,11 @@ def settle(
     """Give the calls that are open now some time to return. Return the last translation, and its stuck calls."""
     translation = translate()
     suspects = {call for call in _open_calls(translation) if not log.is_woken(call)}
-    deadline, delay, is_late = monotonic() + GRACE_SECONDS, GRACE_SECONDS / 256, False
+    delay, is_late = GRACE_SECONDS / 256, False
     while (stuck := _unexplained(suspects, translation, target, budget)) and not is_late:
-        sleep(delay)
-        delay, is_late = delay * 2, monotonic() >= deadline
+        _wait(delay)
+        delay *= 2
+        is_late = delay >= GRACE_SECONDS  # The waits so far add up to about this.
         translation = translate()
         suspects &= _open_calls(translation)
     stuck |= _abandoned(translation)
@@ -76,6 +76,11 @@ def stuck_stacks(calls: Sequence[Call], log: CallLog) -> Iterator[str]:
         yield from stack.splitlines() or ["  It waits in native code, or returned a future that has no result yet."]
     if len(groups) > _MAX_STACKS:
         yield f"… and {len(groups) - _MAX_STACKS:,} more stacks"
+
+
+def _wait(seconds: float) -> None:
+    """Let the open calls run. Unlike `time.sleep`, this is hardly ever mocked, and gevent still makes it switch."""
+    Event().wait(seconds)
 
 
 def _open_calls(translation: Translation) -> set[Call]:

@@ -9,12 +9,12 @@ assigns one read at a time. Assigning another read can only add violations, so i
 
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
-from time import monotonic
 from typing import Final
 
 from msgspec import Struct
 
 from splitbrain.histories.operation import Operation
+from splitbrain.support.real_time import monotonic
 
 from ..checker import Budget
 from ..models.model import Model

@@ -7,12 +7,12 @@ Sequential consistency involves all keys. The constants below limit work instead
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import accumulate
-from time import monotonic
 from typing import Final, cast
 
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 from splitbrain.support.garbage_collection import without_collector
+from splitbrain.support.real_time import monotonic
 
 from ..checker import Budget
 from ..models.model import ANY, Model

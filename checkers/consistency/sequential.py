@@ -17,11 +17,11 @@ the order of those values. `access[index]` has the values that an operation read
 
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from time import monotonic
 from typing import Final, Literal
 
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
+from splitbrain.support.real_time import monotonic
 
 from ..checker import Budget, Checker
 from ..models.model import ANY, Model

@@ -7,8 +7,10 @@ each search gets the other two in full. `Limits` is the form that engines take, 
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace
-from time import monotonic, thread_time
+from time import thread_time
 from typing import Final
+
+from splitbrain.support.real_time import monotonic
 
 from ..checker import Budget
 from .engines.meter import Limits

@@ -12,12 +12,12 @@ because it changes nothing and so cannot exclude any continuation. Registers (mo
 """
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
-from time import monotonic
 from typing import Final, TypeAlias
 
 from msgspec import Struct
 
 from splitbrain.histories.operation import Operation, Value
+from splitbrain.support.real_time import monotonic
 
 from ..linearizability.engines.columns import NOWHERE, Table, TooManyStatesError
 from ..models.model import ANY, Access, Model

@@ -17,12 +17,12 @@ extends to all operations the per-process relation behind the bad pattern Cyclic
 from bisect import bisect_left
 from collections.abc import Callable, Hashable, Iterator, Sequence
 from itertools import pairwise
-from time import monotonic
 from typing import Final, Literal
 
 from msgspec import Struct
 
 from splitbrain.histories.operation import Operation
+from splitbrain.support.real_time import monotonic
 
 from ..models.model import ANY
 from .graphs import components, shortest_path

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from time import monotonic
+
+from splitbrain.support.real_time import monotonic
 
 
 class StepTimeout(Exception):  # noqa: N818 (named as users of the standard library's timeouts expect)

@@ -14,7 +14,6 @@ form a tree, whose root has only defaults.
 from collections import deque
 from collections.abc import Callable, Hashable, Sequence
 from dataclasses import replace
-from time import monotonic
 from typing import Final
 
 from msgspec import Struct
@@ -24,6 +23,7 @@ from splitbrain.errors import HistoryError, UsageError
 from splitbrain.histories.field_mapping import MISREAD_VALUES, Ambiguity, FieldMapping, Options, command_line
 from splitbrain.histories.history import History
 from splitbrain.histories.time_limit import OutOfTimeError, time_limit
+from splitbrain.support.real_time import monotonic
 
 MAX_INTERPRETATIONS: Final = 100
 """The search gives up once it has checked more than this many interpretations of one file."""

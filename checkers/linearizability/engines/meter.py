@@ -2,10 +2,11 @@
 
 from collections.abc import Callable
 from enum import IntEnum
-from time import monotonic
 from typing import Final
 
 from msgspec import Struct, field
+
+from splitbrain.support.real_time import monotonic
 
 
 class StopReason(IntEnum):

@@ -6,6 +6,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import nullcontext
 from random import Random
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
@@ -55,7 +56,7 @@ def test_a_call_that_returns_in_the_grace_period_is_checked(monkeypatch):
     result = Future()
     counter = Recorder(SimpleNamespace(incr=lambda: result))
     counter.incr()
-    monkeypatch.setattr(waits, "sleep", lambda _seconds: result.set_result(1))
+    monkeypatch.setattr(waits, "_wait", lambda _seconds: result.set_result(1))
     assert [operation.output for operation in counter.verify()] == [1]
 
 
@@ -192,3 +193,31 @@ def test_a_capacity_may_be_a_property_that_needs_a_lock(monkeypatch, is_locked):
     monkeypatch.setattr(waits, "_PROPERTY_SECONDS", 0 if is_locked else None)
     with lock if is_locked else nullcontext():
         assert_verdict(jobs, "queue", may_wait=not is_locked)
+
+
+@pytest.mark.parametrize(("key", "may_wait"), [("empty", True), ("filled", False)])
+def test_each_queue_has_its_own_initial_elements(key, may_wait):
+    target = SimpleNamespace(put=lambda key, job: None, get=lambda key: 1 if key == "used" else Future())
+    jobs = Recorder(target, keyed=True, initial={"filled": [7], "empty": []})
+    jobs.put("used", 1)
+    jobs.get("used")
+    jobs.get(key)
+    assert_verdict(jobs, "queue", may_wait)
+
+
+def test_a_stuck_call_is_found_if_the_initial_value_is_no_list():
+    counter = Recorder(SimpleNamespace(incr=lambda: 6, get=Mock(return_value=Future())), initial=5)
+    counter.incr()
+    counter.get()
+    assert_verdict(counter, None, may_wait=False)
+
+
+def test_a_release_with_an_unknown_outcome_may_leave_the_lock_held():
+    target = SimpleNamespace(acquire=Mock(side_effect=[True, Future()]), release=Mock(side_effect=TimeoutError))
+    lock = Recorder(target, unknown=TimeoutError)
+    lock.acquire()
+    with pytest.raises(TimeoutError):
+        lock.release()
+    with ThreadPoolExecutor(1) as pool:
+        pool.submit(lock.acquire).result()
+    assert_verdict(lock, "mutex", may_wait=True)
