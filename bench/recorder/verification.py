@@ -44,8 +44,9 @@ class Verification:
         self._specification = translation.specification
         self._model_option = model_option
         self._budget = budget
-        self._undeclared = undeclared_exceptions(translation)
         self.history = translation.history()
+        self._undeclared = undeclared_exceptions(translation, self.history)
+        self._leaks = [*locks.leaked_locks(translation, self.history)][:1]
         self._checked = self._check(self.history)
         self._checked_history = self.history
 
@@ -60,7 +61,7 @@ class Verification:
         `stuck_report` has a summary of the calls that never returned and then their stacks, or is empty.
         """
         unexpected = [each for each in self._undeclared if not each.is_tolerated]
-        problems = [*stuck_report[:1], *(each.summary for each in unexpected)]
+        problems = [*stuck_report[:1], *self._leaks, *(each.summary for each in unexpected)]
         if not self._translation.events and not problems:
             return ["INCONCLUSIVE  no operations were recorded: call the recorder's methods instead of the object's"]
         checked, history = self._checked, self._checked_history
@@ -71,7 +72,7 @@ class Verification:
 
         verdict = merged_verdict(checked)
         lines = [f"INCONCLUSIVE  {doubt}" if doubt else f"{verdict_label(checked.grade)}  {verdict.reason}"]
-        notes = [*history.warnings, *stuck_report[:1], *(each.summary for each in self._undeclared)]
+        notes = [*history.warnings, *stuck_report[:1], *self._leaks, *(each.summary for each in self._undeclared)]
         if is_violation and doubt:
             lines.append("Otherwise, this is a violation:")
         elif is_violation and not self._specification.own_model and self._eviction_explains():
