@@ -167,3 +167,14 @@ def test_with_records_a_lock_whose_methods_have_declared_names():
     with lock:
         pass
     assert [operation.f for operation in lock.verify("mutex")] == ["acquire", "release"]
+
+
+def test_an_exception_on_another_key_does_not_excuse_a_violation():
+    lock = Recorder(SimpleNamespace(acquire=Mock(side_effect=[TimeoutError, True]), release=Mock()), keyed=True)
+    with suppress(TimeoutError):
+        lock.acquire("b")
+    lock.acquire("a")
+    lock.release("a")
+    lock.release("a")
+    with expecting("INVALID"):
+        lock.verify("mutex")

@@ -1,5 +1,6 @@
 """Pauses reach races, have a bounded cost, and leave other tools alone. The tests choose the pauses themselves."""
 
+import asyncio
 import json
 import subprocess
 import sys
@@ -161,3 +162,16 @@ def test_a_debugger_can_start_inside_a_call():
 def test_an_ignored_method_is_paused_too(pauses):
     Recorder(Counter(), f={"incr": None}).incr()
     assert len(pauses) > 1
+
+
+def test_an_event_loop_is_paused_only_if_another_thread_uses_the_recorder(pauses, pool):
+    counter = Recorder(Counter())
+
+    async def count_pauses():
+        pauses.clear()
+        counter.incr()
+        return len(pauses)
+
+    assert asyncio.run(count_pauses()) == 0
+    pool.submit(counter.incr).result()
+    assert asyncio.run(count_pauses()) > 0

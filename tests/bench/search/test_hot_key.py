@@ -47,3 +47,8 @@ def test_a_correct_system_passes(system):
 @pytest.mark.parametrize("options", [{"faults": "kill,partition"}, {"rate": 5}, {"clients": 1}, {"planner": 9}])
 def test_the_options_of_a_test_are_respected(options):
     assert "hot" not in kinds_of(Test("paxos", **options))
+
+
+def test_a_workload_without_plain_reads_and_writes_gets_no_hot_key_runs():
+    assert "hot" in kinds_of(Test("raft"))
+    assert "hot" not in kinds_of(Test("lock_service"))

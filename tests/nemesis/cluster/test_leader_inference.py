@@ -84,3 +84,12 @@ def test_a_late_response_does_not_restore_a_former_leader():
     cluster.start_fault()
     cluster.write(lambda _: ["n2"])
     assert cluster.inference.roles_after(Write("x", invoked, cluster.now + 9, (), "n1")) == {}
+
+
+@pytest.mark.parametrize(("last_key", "is_sharded"), [("x", True), ("z", False)])
+def test_a_returning_writer_leads_a_shard_only_if_it_accepts_one_of_its_earlier_keys(last_key, is_sharded):
+    inference = LeaderInference(SERVERS, [Effect(unit=0, family="partition", started=0)])
+    writes = [("x", (), "n1"), ("y", ("n1",), "n2"), (last_key, ("n2",), "n1")]
+    for number, (key, rejecting, server) in enumerate(writes, 1):
+        inference.roles_after(Write(key, 10 * number, 10 * number + 5, rejecting, server))
+    assert inference.has_several_writers == is_sharded

@@ -93,6 +93,12 @@ def test_a_violation_before_all_lost_operations_stands(check, syntax):
     assert check(truncated(syntax([WRITE, READ | {"value": None}, *LATER]))).grade == "invalid"
 
 
+def test_a_late_record_of_a_known_client_does_not_suggest_missing_clients(check):
+    late = operation(0, "write", 2, 5, 6)
+    records = [WRITE, READ | {"value": None}, operation(1, "write", 3, 8, 9), late, *LATER]
+    assert check(truncated(json_lines(records))).grade == "invalid"
+
+
 @pytest.mark.parametrize("client", [0, 2], ids=["known client", "new client"])
 def test_a_lost_write_may_explain_a_read(check, client):
     later = LATER if client == 2 else []
