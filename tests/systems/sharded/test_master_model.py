@@ -86,4 +86,5 @@ def test_the_narrow_search_breaks_ties_like_the_real_master():
 
 def test_no_workload_or_checker_imports_a_system_under_test():
     sources = "".join(path.read_text(encoding="utf-8") for path in Path(workloads.__file__).parent.glob("*.py"))
-    assert set(re.findall(r"splitbrain\.systems\.(\w+)", sources)) == {"maelstrom"}, "that module is only an adapter"
+    imported = set(re.findall(r"splitbrain\.systems\.(\w+)", sources))
+    assert imported == {"maelstrom", "traits"}, "neither of these modules implements a system"

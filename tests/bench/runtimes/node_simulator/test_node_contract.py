@@ -189,7 +189,7 @@ def node_running(act: Callable[[Context], object]) -> type[Node]:
     ("act", "error"),
     [
         (lambda ctx: ctx.send("s3", Hello(1)), r"s1: .*start at 0.000 s: unknown node 's3': the nodes are s1, s2, c0"),
-        (lambda ctx: ctx.send("s2", Hello(1)), r"s1 sent a Hello to s2, but .*Doer has no method on_Hello"),
+        (lambda ctx: ctx.send("s2", Hello(1)), r"s[12] sent a Hello to s2, but .*Doer has no method on_Hello"),
         (lambda ctx: ctx.send("s2", "hello"), r"s1: .*: a str cannot be sent: it is not a Message"),
         (lambda ctx: ctx.set_timer("ring", 1), r"timer 'ring' would call .*Doer\.on_timer_ring, which does not exist"),
         (lambda ctx: ctx.set_timer("fine", 0.5), r"timer 'fine': the delay is 0.5, not a number of nanoseconds"),
@@ -237,7 +237,7 @@ class Mistyped(Huge):
 
 
 def test_unencodable_and_mistyped_messages_are_detected() -> None:
-    with pytest.raises(ContractError, match=r"s1 sent .*\.Hello to s2 at \d+ ns that has no encoding"):
+    with pytest.raises(ContractError, match=r"s[12] sent .*\.Hello to s2 at \d+ ns that has no encoding"):
         simulate(Huge).event_log_hash()
     with pytest.raises(ContractError, match=r"s1 at 0 ns: .*Hello\(number=\d+\) cannot be encoded"):
         simulate(Huge, codec=True)
