@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from math import inf
-
-from splitbrain.support.real_time import monotonic
+from time import monotonic
 
 from .history import Event, Operation, operations_of, validate_operations
 from .info import LinearizationInfo, Partition

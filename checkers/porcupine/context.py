@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
-
-from splitbrain.support.real_time import monotonic
+from time import monotonic
 
 
 class StepTimeout(Exception):  # noqa: N818 (named as users of the standard library's timeouts expect)
