@@ -16,7 +16,9 @@ SEVERITY: Final = (INVALID, OWN_ERROR, BAD_INPUT, NOT_A_PASS, VALID)
 
 
 def exit_code_for(grade: str) -> int:
-    return {"valid": VALID, "invalid": INVALID, "crashed": INVALID}.get(grade, NOT_A_PASS)
+    """Return the exit code of a run's verdict, or of the grade of a campaign's job that has none."""
+    codes = {"valid": VALID, "invalid": INVALID, "crashed": INVALID, "not started": BAD_INPUT, "error": OWN_ERROR}
+    return codes.get(grade, NOT_A_PASS)
 
 
 def worst(codes: Iterable[int]) -> int:

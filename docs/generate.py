@@ -8,7 +8,7 @@ import inspect
 import re
 import sys
 import tempfile
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from importlib import import_module
 from pathlib import Path
@@ -18,7 +18,7 @@ from unittest.mock import patch
 import click
 
 import splitbrain
-from splitbrain.bench.campaign.grouping.inconclusive import RUNS_PER_INCONCLUSIVE
+from splitbrain.bench.checking.command_result import RUNS_PER_INCONCLUSIVE
 from splitbrain.bench.cli.commands import COMMANDS, cli
 from splitbrain.bench.cli.new import TEMPLATES
 from splitbrain.bench.definition import catalogue
@@ -189,17 +189,15 @@ def transaction_anomalies() -> str:
 
 
 def tolerated_reasons() -> str:
-    limits = {
-        "series": "up to half of the runs",
-        "campaign": f"up to {1 / RUNS_PER_INCONCLUSIVE:.0%}",
-        "shrunk test": "yes",
-    }
-    rows = (
-        (", ".join(f"`{code}`" for code in codes), *(limits[scope] if scope in scopes else "no" for scope in limits))
-        for scopes, codes in TOLERATED.items()
-    )
-    head = ("`reason_code`", "`run --seeds`, `--until-failure`", "campaign", "test with explicit `requests`")
-    return _table(head, (*rows, ("any other code, or none", "no", "no", "no")))
+    quotas = {scope: f"up to {1 / runs:.0%}" for scope, runs in RUNS_PER_INCONCLUSIVE.items()}
+
+    def cells(scopes: Collection[str]) -> tuple[str, ...]:
+        series, campaign = (quotas[scope] if scope in scopes else "no" for scope in ("series", "campaign"))
+        return series, campaign, series if "series" in scopes else campaign, "yes" if "shrunk test" in scopes else "no"
+
+    rows = ((", ".join(f"`{code}`" for code in codes), *cells(scopes)) for scopes, codes in TOLERATED.items())
+    commands = ("`run --seeds`, `--until-failure`, `versions`", "campaign", "pytest", "test with explicit `requests`")
+    return _table(("`reason_code`", *commands), (*rows, ("any other code, or an unconfirmed failure", *cells(()))))
 
 
 def _anomaly_table(meanings: Mapping[str, str]) -> str:

@@ -9,7 +9,7 @@ from splitbrain.checkers.transactions.levels import EVERY
 from splitbrain.support.units import SECOND
 
 from .node import ClientNode, Node
-from .system import TRANSACTIONAL, Deployment, FaultModel, System, Tolerance, everyone
+from .system import DEFAULT_LIVENESS_NS, TRANSACTIONAL, Deployment, FaultModel, System, Tolerance, everyone
 
 SYSTEMS = ("maelstrom", "maelstrom_restarts")
 WORKLOADS: Final[Mapping[str, str]] = {
@@ -36,6 +36,15 @@ class Times(tuple[str, ...]):
         return isinstance(value, str) and re.fullmatch(r"\d+(\.\d+)?m?s", value) is not None
 
 
+class Bounds(Times):
+    """The values of a time limit, which `none` removes."""
+
+    __slots__ = ()
+
+    def __contains__(self, value: object) -> bool:
+        return value == "none" or super().__contains__(value)
+
+
 class Shares(tuple[str, ...]):
     """The values of a fraction option. It lists the default and examples, but accepts 0 to 1 and `total`."""
 
@@ -60,6 +69,7 @@ OPTIONS: Final[Mapping[str, tuple[str, ...]]] = {
     "availability": Shares(("0", "0.99", "total")),
     "consistency": EVERY[::-1],  # All isolation levels, strongest first.
     "settle": Times(("10s", "0s", "30s")),
+    "liveness": Bounds(("30s", "120s", "none")),
     "startup": Times(("30s", "10s", "120s")),
     "flood": Counts(("10000", "100000")),
 }
@@ -67,6 +77,7 @@ OPTIONS: Final[Mapping[str, tuple[str, ...]]] = {
 
 - `consistency`: the level that transactions are checked against.
 - `settle`: the time between the last fault and the final reads.
+- `liveness`: the time after the faults within which each node must serve its clients again.
 - `startup`: the time limit for responding to `init`. Neither time defaults to less than in Maelstrom.
 - `flood`: the maximum number of messages that a node may send per second of virtual time.
 """
@@ -82,6 +93,15 @@ def nanoseconds(time: str) -> int:
 def settle_time_ns(options: Iterable[tuple[str, str]]) -> int:
     """Return the time between the last fault and the final reads, in nanoseconds."""
     return nanoseconds(dict(options).get("settle", OPTIONS["settle"][0]))
+
+
+def with_liveness(system: System, options: Iterable[tuple[str, str]]) -> System:
+    """Return the system with the bound that the option `liveness` declares, if it is set."""
+    bound = dict(options).get("liveness")
+    if bound is None:
+        return system
+    liveness = None if bound == "none" else nanoseconds(bound)
+    return replace(system, fault_model=replace(system.fault_model, liveness=liveness))
 
 
 def canonical_workload_name(system: str, workload: str) -> str:
@@ -116,7 +136,7 @@ system = System(
     deploy=deploy,
     fault_model=FaultModel(
         groups={"server": Tolerance(cut=True, expiry=False)},
-        liveness=None,
+        liveness=DEFAULT_LIVENESS_NS,
         note="links between nodes may fail, but links to clients and services are reliable; to kill and pause nodes, "
         "use maelstrom_restarts",
         swarm=("partition",),  # The default fault types.
@@ -129,6 +149,7 @@ system = System(
     program="node",
     options=OPTIONS,
     defaults={"time": 60 * SECOND, "timeout": 5 * SECOND, "operations": 1_000_000, "rate": 10},
+    _has_default_liveness=True,
 )
 
 restarting = replace(

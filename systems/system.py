@@ -12,7 +12,7 @@ from splitbrain.errors import UsageError
 from splitbrain.histories.argument_errors import argument_error
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value
-from splitbrain.support.units import length_of
+from splitbrain.support.units import SECOND, length_of
 
 from .cluster import RunningCluster
 from .course_lab import CourseLab
@@ -23,6 +23,8 @@ from .node import ClientNode, Context, Message, Node
 
 TRANSACTIONAL: Final = ("append", "rw", "write_skew", "long_fork")
 """The workloads of a system that runs `txn` operations on lists and registers."""
+
+DEFAULT_LIVENESS_NS: Final = 30 * SECOND
 
 AdminInputGenerator: TypeAlias = Callable[[Mapping[str, Any], Random], Value]
 """Generates an administrative operation's input from the running servers, or None to skip the operation."""
@@ -447,6 +449,8 @@ class System:
     _previous_world: str | None = field(default=None, compare=False, kw_only=True)
     # Likewise, this shows whether `knobs` were declared, or only copied from another system.
     _previous_knobs: Mapping[str, Knob] | None = field(default=None, compare=False, kw_only=True)
+    # A service without a declared `liveness` had no bound in earlier releases, whose stored runs must replay.
+    _has_default_liveness: bool = field(default=False, compare=False, kw_only=True)
 
     def __post_init__(self) -> None:
         """Accept a single workload or option value. Raises UsageError for an invalid fault model or monitor."""
@@ -530,6 +534,14 @@ def deployment_of(system: System, servers: int, bug: str | None, options: Iterab
     """Call the system's `deploy` with the knob values of a test's options. An adapter gets them from its `Site`."""
     knobs = knob_values(system.knobs, options) if system.database is None else {}
     return system.deploy(servers, bug, **knobs)
+
+
+def as_of_release(system: System, rules: CompatFlags) -> System:
+    """Return the system without the default `liveness`, if the release with these rules had none."""
+    model = system.fault_model
+    if rules.requires_recovery or not system._has_default_liveness or model.liveness != DEFAULT_LIVENESS_NS:
+        return system
+    return replace(system, fault_model=replace(model, liveness=None))
 
 
 def default_options(system: System) -> dict[str, str]:

@@ -4,6 +4,8 @@ The core asks for one of these, and never whether a system is a course lab or an
 They are functions, because a member of `System` or `FaultModel` would become a part of the public API.
 """
 
+from math import ceil
+
 from .framework import Framework
 from .groups import defines
 from .system import FaultModel, System
@@ -47,6 +49,22 @@ def replaces_clients(system: System) -> bool:
 def partitions_reject(system: System) -> bool:
     """Whether every simulated partition rejects connections, instead of dropping their packets."""
     return system.lab is not None and system.lab.partitions_reject
+
+
+def starts_take_time(system: System) -> bool:
+    """Whether a server runs the user's own startup code. A Python node is ready at once."""
+    model = system.fault_model
+    return model.foreign or model.sockets or bool(system.program)
+
+
+def may_drop_requests(system: System) -> bool:
+    """Whether a correct server may leave a request unanswered, and its client neither notices nor retries."""
+    return bool(system.program)
+
+
+def servers_per_client(system: System, servers: int, clients: int) -> int:
+    """How many servers a client asks in turn. Only the clients of Maelstrom programs share all servers that way."""
+    return ceil(servers / clients) if system.program else 1
 
 
 def serves_during_faults(model: FaultModel) -> bool:

@@ -88,7 +88,7 @@ def run_many(job: Job, series: Series, seed_note: str) -> RunResult | None:
 def _junit(name: str, series: Series, interrupted: bool) -> str:
     """Render JUnit XML that agrees with the exit code."""
     groups = failure_groups_of(series.tally, _directory_of)
-    are_tolerated = series.is_half_valid and series.tally.exit_code("series") == VALID
+    are_tolerated = series.tally.result("series").exit_code == VALID
     is_inconclusive = any(group.is_inconclusive for group in groups) and not are_tolerated
     reason = "a run was inconclusive" if is_inconclusive else ""
     return junit_of(name, Triage(series.tally, groups, inconclusive_reason=reason), interrupted=interrupted)

@@ -27,10 +27,10 @@ from splitbrain.support.units import SECOND
 
 from ..campaign.execution.early_verdicts import early_sentence, is_certain
 from ..campaign.execution.row import NOT_STARTED, ResultRow
-from ..campaign.grouping.inconclusive import RUNS_PER_INCONCLUSIVE, inconclusive_reason_of
 from ..campaign.grouping.tally import Tally
 from ..campaign.output.terminal import format_verdict_counts, ignored_lines, totals
 from ..campaign.output.totals_table import totals_table
+from ..checking.command_result import RUNS_PER_INCONCLUSIVE
 from ..definition.catalogue import declared_name
 from ..exit_codes import INVALID, NOT_A_PASS, VALID, worst
 from ..secondary_failures import secondary_failure_lines
@@ -92,12 +92,7 @@ class Series:
 
     @property
     def exit_code(self) -> int:
-        return worst([self.tally.exit_code("series"), VALID if self.is_complete and self.is_half_valid else NOT_A_PASS])
-
-    @property
-    def is_half_valid(self) -> bool:
-        """Whether at least half of the runs passed. The others may be tolerated."""
-        return 2 * self.tally.grades["valid"] >= self.count
+        return worst([self.tally.result("series").exit_code, VALID if self.is_complete else NOT_A_PASS])
 
     def on_result(self, row: ResultRow) -> None:
         """Buffer a result until all earlier seeds are shown. Raises ContractError if the first run did not start."""
@@ -151,11 +146,9 @@ class Series:
 
     def _campaign_hint(self) -> list[Line]:
         """Suggest `campaign`, which tolerates a few inconclusive runs, if only those keep this series from passing."""
-        if not self.is_complete or self.exit_code == VALID or inconclusive_reason_of(self.tally):
+        if not self.is_complete or self.exit_code == VALID or self.tally.result("campaign").exit_code != VALID:
             return []
-        if not all(group.is_inconclusive for group in self.tally.buckets.values()):  # Some may hide a failure.
-            return []
-        advice = f"`splitbrain campaign` allows up to {1 / RUNS_PER_INCONCLUSIVE:.0%} of them"
+        advice = f"`splitbrain campaign` allows up to {1 / RUNS_PER_INCONCLUSIVE['campaign']:.0%} of them"
         return [Line(f"note: these inconclusive runs give exit code {NOT_A_PASS}; {advice}", "dim")]
 
     def _show(self, row: ResultRow) -> None:

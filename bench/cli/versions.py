@@ -1,7 +1,7 @@
 """`splitbrain versions`"""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import product
@@ -12,20 +12,23 @@ from msgspec.structs import replace
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.errors import ContractError, UsageError
+from splitbrain.nemesis.fault import Fault
+from splitbrain.nemesis.plan import Plan
 from splitbrain.reports.formatting.labels import verdict_name
 from splitbrain.reports.formatting.text import printable
 from splitbrain.reports.model.failure import failed_checks
+from splitbrain.reports.model.pass_rule import permits_pass
 from splitbrain.reports.model.record import RunRecord
-from splitbrain.reports.model.run_counts import RunCounts
 from splitbrain.reports.terminal.line import Line
 from splitbrain.systems.database import programs_of
 
 from ..campaign.grouping.versions import VersionTally, comparisons
+from ..checking.command_result import result_of
 from ..definition.test import Test
-from ..exit_codes import INVALID, NOT_A_PASS, VALID
+from ..exit_codes import INVALID, NOT_A_PASS, VALID, worst
 from ..pipeline.run import Recording, run
-from ..regression.needs import unmet_stored_need
-from ..regression.stored_test import run_stored
+from ..regression.needs import further_chances, unmet_need
+from ..regression.stored_test import Assessment, run_controlled, run_stored
 from ..regression.variations import FIRST_SEED, variation
 from ..runner.preparation import plan_of, resolve
 from ..runner.replay_command import command as command_of
@@ -78,38 +81,27 @@ def command(
     needs = failed.tested.needs if failed.tested else ()
     plan = read_plan(path)
     tallies = [VersionTally(label) for label in tests]
+    is_interrupted = True
     with suppress(KeyboardInterrupt):
         for attempt, tally in product(range(1, runs + 1), tallies):
-            test = tests[tally.label]
-            recorded_plan = plan
-            if attempt > 1 and runtime_kind_for(test).is_deterministic:  # The same run again would show nothing new.
-                test = variation(test if test.requests else replace(test, plan=plan_of(test)), FIRST_SEED + attempt)
-                recorded_plan = None
-            directory = run_path(runs_dir, CAMPAIGN, test)
-            recording = Recording(recorded_plan, replay_command(directory) if test.plan else command_of(test))
-            run_first = partial(run, directory=directory, budget=budget, recording=recording)
             try:
-                assessment = run_stored(test, run_first=run_first, runs_dir=runs_dir)
+                assessment = _run(tests[tally.label], attempt, plan, runs_dir, budget)
             except ContractError as error:
-                # A version that fails its first start ends the command. Later failures to start are only counted.
-                if attempt == 1:
+                # A version that fails its first start ends the command, unless that would lose a failure.
+                if attempt == 1 and not any(each.has_failed for each in tallies):
                     raise ContractError(f"{tally.label}: {error}") from None
-                tally.others["did not start"] += 1
+                tally.add_failed_start()
+                click.echo(printable(f"{tally.label}, run {attempt} of {runs} did not start: {error}"), err=True)
                 continue
-            result = assessment.result
-            record = result.record
-            tally.tested += record.tested or RunCounts()
-            tally.add(
-                "valid" if assessment.status == "passed" else record.grade, result.found_by, checks, result.directory
-            )
-            click.echo(
-                printable(
-                    f"{tally.label}, run {attempt} of {runs}: {verdict_name(record.grade)}, {record.sentence:.110}"
-                ),
-                err=True,
-            )
-            if result.was_stopped:
-                break
+            record = assessment.result.record
+            tally.add(assessment.result, checks, is_passed=assessment.status == "passed")
+            verdict = f"{verdict_name(record.grade)}, {record.sentence:.110}"
+            click.echo(printable(f"{tally.label}, run {attempt} of {runs}: {verdict}"), err=True)
+            if assessment.result.was_stopped:
+                raise KeyboardInterrupt
+        for tally in tallies:
+            _require_evidence(tally, checks, needs, runs_dir)
+        is_interrupted = False
     show(
         [
             Line(f"Runs that failed the check {' or '.join(checks)}:"),
@@ -118,13 +110,38 @@ def command(
             *(Line(f"A failed run of {each.label}: {display_path(each.example)}") for each in tallies if each.example),
         ]
     )
-    # `found` counts the runs that reproduced the failure.
-    if any(tally.found for tally in tallies):
+    result = result_of((each for number, tally in enumerate(tallies) for each in tally.outcomes(number)), "series")
+    if result.exit_code == INVALID:
         return INVALID
-    problems = {tally.label: unmet_stored_need(needs, tally.tested, tally.tested) for tally in tallies}
-    unmet = [f"{label} was not tested, because {problem}." for label, problem in problems.items() if problem]
+    unmet = [f"{each.label} was not tested, because {each.unmet_need}." for each in tallies if each.unmet_need]
     show([Line(text, "unsure") for text in unmet])
-    return VALID if all(tally.passed == runs for tally in tallies) and not unmet else NOT_A_PASS
+    return worst([result.exit_code, NOT_A_PASS if unmet or is_interrupted else VALID])
+
+
+def _run(test: Test, attempt: int, plan: Plan | tuple[Fault, ...] | None, runs_dir: Path, budget: Budget) -> Assessment:
+    """Run a version with the recorded `plan`. A simulated run is varied after the first attempt."""
+    if attempt > 1 and runtime_kind_for(test).is_deterministic:  # The same run again would show nothing new.
+        test = variation(test if test.requests else replace(test, plan=plan_of(test)), FIRST_SEED + attempt)
+        plan = None
+    directory = run_path(runs_dir, CAMPAIGN, test)
+    recording = Recording(plan, replay_command(directory) if test.plan else command_of(test))
+    run_first = partial(run, directory=directory, budget=budget, recording=recording)
+    return run_stored(test, run_first=run_first, runs_dir=runs_dir)
+
+
+def _require_evidence(tally: VersionTally, checks: Collection[str], needs: Sequence[str], runs_dir: Path) -> None:
+    """Find out whether the runs of a version without failures have exercised what the failure needs."""
+    if tally.has_failed or not tally.results:
+        return
+    results = tally.results.copy()
+    for result in further_chances(
+        tally.results.copy(), partial(run_controlled, run_first=run, runs_dir=runs_dir), needs
+    ):
+        results.append(result)
+        if not permits_pass(result.record):
+            tally.add(result, checks, is_passed=False)
+            return
+    tally.unmet_need = unmet_need(results, needs)
 
 
 def _tests(test: Test, binaries: Sequence[str], name: str | None) -> dict[str, Test]:

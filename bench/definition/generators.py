@@ -223,21 +223,23 @@ class Limit:
 
 
 class TimeLimit:
-    """Ends a generator `duration` nanoseconds after the first poll."""
+    """Ends a generator `duration` nanoseconds after the first poll, plus the current value of `extension`."""
 
-    def __init__(self, duration: int, generator: Generator) -> None:
+    def __init__(self, duration: int, generator: Generator, extension: Callable[[], int] = lambda: 0) -> None:
         self._duration = duration
         self._generator = generator
+        self._extension = extension
         self._end: int | None = None
 
     def next(self, context: Context) -> Step:
         if self._end is None:
             self._end = context.now + self._duration
-        if context.now >= self._end:
+        end = self._end + self._extension()
+        if context.now >= end:
             return DONE
         step = self._generator.next(context)
-        if isinstance(step, Wait) and (step.until is None or step.until > self._end):
-            return Wait(self._end)
+        if isinstance(step, Wait) and (step.until is None or step.until > end):
+            return Wait(end)
         return step
 
     def update(self, update: Update) -> None:

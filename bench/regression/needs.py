@@ -6,19 +6,23 @@ tell them apart:
     the request      a correct system may                      so it must succeed
     got no response  block a write during a partition          with more time, or after the faults
     was refused      refuse a lock that is held, or a 9th key  for others of its type, in the whole workload
+
+A variation may move a request before the fault that stops the system. So the recorded faults must also be followed by
+about as much service as in the failed run.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace as changed
-from typing import Final
 
 from msgspec.structs import replace
 
 from splitbrain.checkers.models.values import on_key
+from splitbrain.errors import UsageError
 from splitbrain.histories.operation import Operation
 from splitbrain.reports.model.pass_rule import permits_pass
-from splitbrain.reports.model.run_counts import ADMIN_PREFIX, CLEAN_SHUTDOWN, RunCounts
+from splitbrain.reports.model.run_counts import ADMIN_PREFIX, CLEAN_SHUTDOWN, SERVED_AFTER_FAULTS, RunCounts
 
+from ..checking.command_result import RUNS_PER_INCONCLUSIVE
 from ..checking.runs.writes import was_served
 from ..definition.choices import REFUSABLE_SIZES, chosen_sizes, with_workload
 from ..definition.generators import Request
@@ -29,23 +33,19 @@ from ..search.risky_settings import Run
 from ..search.sizes import with_default_sizes
 from ..shrinking.failure_hints import operations_of_requests
 
-RUNS_PER_UNCHECKED: Final = 5
-"""One in this many runs of the whole workload may end unchecked, as in a campaign."""
 
-
-def unmet_need(results: Sequence[RunResult], needs: Iterable[str] = ()) -> str:
+def unmet_need(results: Sequence[RunResult], needs: Collection[str] = ()) -> str:
     """Return why these runs, none of which has failed, do not show that the failure is gone, or ""."""
     shrunk = [result for result in results if is_reduced(result.test)]
     whole = [result for result in results if not is_reduced(result.test)]
     # Shrinking has shown that the failure needs each remaining fault.
     schedule = shrunk[0].test.schedule if shrunk else ()
     scheduled = [ADMIN_PREFIX + fault.type for fault in schedule if fault.family == "admin" and fault.type]
-    counts = [result.record.tested or RunCounts() for result in results]
-    tested = sum(counts, RunCounts())
-    if problem := unmet_stored_need({*needs, *scheduled}, counts[0], tested):
+    counts = _counts_of(results)
+    if problem := unmet_stored_need({*needs, *scheduled}, counts[0], counts):
         return problem
 
-    if not tested.succeeded:
+    if not any(each.succeeded for each in counts):
         return "no request succeeds"
     for index in _unserved_requests(shrunk):
         request = shrunk[0].test.requests[index]
@@ -53,9 +53,11 @@ def unmet_need(results: Sequence[RunResult], needs: Iterable[str] = ()) -> str:
             return f"its {request.f}{on_key(request.key)} is never served, even after the faults"
         if not any(_serves_after_faults(request.f, result) for result in whole):
             return f"every {request.f} is refused after the faults"
+    if problem := _unmet_service(results, needs):
+        return problem
 
     unchecked = [result for result in whole if _is_unchecked(result)]
-    if len(unchecked) > len(whole) // RUNS_PER_UNCHECKED:
+    if len(unchecked) > len(whole) // RUNS_PER_INCONCLUSIVE["campaign"]:
         return f"{len(unchecked)} of its runs are inconclusive: {unchecked[0].record.sentence}"
     # The faults of a shrunk test may be too short to overlap an operation of the whole workload.
     with_shrunk_faults = (result for result in whole if schedule and result.test.schedule == schedule)
@@ -65,19 +67,45 @@ def unmet_need(results: Sequence[RunResult], needs: Iterable[str] = ()) -> str:
     return ""
 
 
-def unmet_stored_need(needs: Collection[str], recorded: RunCounts, total: RunCounts) -> str:
-    """Describe one of a failure's `RunCounts.needs` that its recorded run and the variations do not meet, or return "".
+def unmet_stored_need(needs: Collection[str], recorded: RunCounts, runs: Sequence[RunCounts]) -> str:
+    """Describe an operation among a failure's `RunCounts.needs` that these `runs` lack, or return "".
 
     Only the recorded run must shut down cleanly, because the other faults of a variation may rightly prevent that.
     """
     if CLEAN_SHUTDOWN in needs and recorded.unclean_shutdowns:
         return "a server's shutdown now hangs or ends with an error"
-    missing = set(needs).difference(total.episodes, [CLEAN_SHUTDOWN])
+    operations = {need for need in needs if not (need == CLEAN_SHUTDOWN or need.startswith(SERVED_AFTER_FAULTS))}
+    missing = operations.difference(*(each.episodes for each in runs))
     return f"admin {min(missing).removeprefix(ADMIN_PREFIX)} never succeeds" if missing else ""
 
 
-def further_chances(results: Sequence[RunResult], run: Run) -> Iterator[RunResult]:
-    """Yield up to four more runs of a shrunk test, while a request remains unserved or its checker undecided."""
+def unmet_service(served_then: int, with_recorded_faults: Sequence[RunCounts], runs: Sequence[RunCounts]) -> str:
+    """Compare the service after the faults with that of the failed run. Return "" if it is at least half as much.
+
+    One run `with_recorded_faults` is enough to show that. So are most of all `runs`, in case it was merely unlucky.
+    """
+    required = (served_then + 1) // 2
+    served_now = max((each.served_after_faults for each in with_recorded_faults), default=0)
+    if served_now >= required or 2 * sum(each.served_after_faults >= required for each in runs) > len(runs):
+        return ""
+    if not served_now:
+        return "no request succeeds after its faults"
+    return f"only {served_now:,} of its requests are served after the faults, against {served_then:,} in the failed run"
+
+
+def stored_service(needs: Iterable[str]) -> int:
+    """The failed run's `RunCounts.served_after_faults`, or 0 if it was not stored. Raises UsageError if malformed."""
+    for need in needs:
+        if need.startswith(SERVED_AFTER_FAULTS):
+            number = need.removeprefix(SERVED_AFTER_FAULTS)
+            if not number.isdecimal():
+                raise UsageError(f"needs has {need!r}: expected a number, as in {SERVED_AFTER_FAULTS}10")
+            return int(number)
+    return 0
+
+
+def further_chances(results: Sequence[RunResult], run: Run, needs: Collection[str] = ()) -> Iterator[RunResult]:
+    """Yield up to four more runs of a shrunk test, while a request remains unserved or no run is valid."""
     shrunk = [result for result in results if is_reduced(result.test)]
     for chance in (_with_more_time, _after_faults, _with_retries):
         unanswered = [index for index in _unserved_requests(shrunk) if not _was_refused(index, shrunk)]
@@ -87,14 +115,37 @@ def further_chances(results: Sequence[RunResult], run: Run) -> Iterator[RunResul
             if is_reduced(result.test):  # Control runs replace a test whose size the system refuses.
                 shrunk.append(result)
     has_refusal = any(_was_refused(index, shrunk) for index in _unserved_requests(shrunk))
-    if has_refusal or (shrunk and all(map(_is_unchecked, shrunk))):
+    if shrunk and (has_refusal or _unmet_service(results, needs) or all(each.grade != "valid" for each in shrunk)):
         test = shrunk[0].test
         yield run(with_default_sizes(with_workload(test), _refusable_sizes(test)))
 
 
+def _unmet_service(results: Sequence[RunResult], needs: Collection[str]) -> str:
+    """A shrunk test needs a success after its faults if a request is open then. Its whole workload may provide that."""
+    recorded = results[0]
+    served_then = stored_service(needs)
+    with_recorded_faults = [recorded]
+    if is_reduced(recorded.test):
+        whole = (each for each in results if not is_reduced(each.test))
+        with_recorded_faults += (each for each in whole if each.test.schedule == recorded.test.schedule)
+        served_then = max(served_then, int(_has_request_after_faults(recorded)))
+    return unmet_service(served_then, _counts_of(with_recorded_faults), _counts_of(results))
+
+
+def _has_request_after_faults(result: RunResult) -> bool:
+    stops = [effect.stopped for effect in result.record.effects if effect.stopped is not None]
+    ends = [op.completed or result.record.ended_at for op in result.history.operations]
+    return bool(stops and ends) and max(ends) > max(stops)
+
+
+def _counts_of(results: Iterable[RunResult]) -> list[RunCounts]:
+    return [result.record.tested or RunCounts() for result in results]
+
+
 def _is_unchecked(result: RunResult) -> bool:
     """Whether a checker could not decide, or the system stopped working, for example after a restart."""
-    return result.grade == "unknown" or not permits_pass(result.record, "shrunk test")
+    is_unrecovered = result.grade != "valid" and bool(result.record.tested and result.record.tested.unrecovered)
+    return is_unrecovered or result.grade == "unknown" or not permits_pass(result.record, "shrunk test")
 
 
 def _unserved_requests(shrunk: Sequence[RunResult]) -> list[int]:

@@ -71,10 +71,14 @@ class Assessment:
 
     @property
     def summary(self) -> str:
-        """The number of runs of a test that passed, as a phrase for its report."""
-        if not self.variations:
-            return "the recorded run passes"
-        return f"the recorded run and {pluralize(len(self.variations), 'variation')} pass"
+        """The valid runs of a test that passed, as a phrase for its report. The other runs do not count."""
+        valid_count = sum(each.grade == "valid" for each in self.variations)
+        variations = pluralize(valid_count, "variation")
+        if self.result.grade == "valid":
+            return f"the recorded run and {variations} pass" if valid_count else "the recorded run passes"
+        if not valid_count:
+            return "no run fails"
+        return f"the recorded run does not fail, and {variations} {'passes' if valid_count == 1 else 'pass'}"
 
     @property
     def ignored(self) -> list[str]:
@@ -147,21 +151,21 @@ def run_controlled(test: Test, run_first: Run, runs_dir: Path | None) -> RunResu
 
 def _further_runs(first: RunResult, failure: StoredFailure | None, run_variation: Run) -> Iterator[RunResult]:
     """Yield the runs around the recorded one, and then those around the related test."""
-    yield from _runs_around(first, run_variation, has_variations=failure is not None)
+    yield from _runs_around(first, run_variation, failure)
     if failure is not None and failure.related_test is not None:
         related = run_variation(replace_fields(failure.related_test, date=first.test.date))
         yield related
-        yield from _runs_around(related, run_variation, has_variations=True)
+        yield from _runs_around(related, run_variation, replace(failure, needs=()))
 
 
-def _runs_around(recorded: RunResult, run_variation: Run, *, has_variations: bool) -> Iterator[RunResult]:
+def _runs_around(recorded: RunResult, run_variation: Run, failure: StoredFailure | None) -> Iterator[RunResult]:
     results = [recorded]
     retargeted = retargeted_runs(recorded, run_variation) if lost_sites(recorded) else ()
-    varied = map(run_variation, variations(recorded)) if has_variations else ()
+    varied = map(run_variation, variations(recorded)) if failure else ()
     for result in chain(retargeted, varied):
         results.append(result)
         yield result
-    yield from further_chances(results, run_variation)
+    yield from further_chances(results, run_variation, failure.needs if failure else ())
 
 
 def _assess_alone(result: RunResult) -> Assessment:

@@ -23,8 +23,8 @@ from splitbrain.nemesis.plan import Plan
 from splitbrain.nemesis.planning.outages import OUTAGE_LIMIT_FACTOR
 from splitbrain.nemesis.search_tuning import HOT_INTERVAL_NS
 from splitbrain.systems.random_streams import stream
-from splitbrain.systems.system import System
-from splitbrain.systems.traits import has_verified_declaration
+from splitbrain.systems.system import DEFAULT_LIVENESS_NS, System
+from splitbrain.systems.traits import has_verified_declaration, serves_during_faults, starts_take_time
 
 from ..definition.catalogue import is_users
 from ..definition.generators import Generator, Limit, Stagger, TimeLimit, Timetable
@@ -46,6 +46,7 @@ from .requests.pending_reads import PendingReads
 from .requests.read_only import OnlyReads, reads_of
 from .requests.scenario import Rounds, plain_writes
 from .requests.suspension import WhileSuspending
+from .startup.startup_wait import StartupRequests, StartupWait
 
 
 def build_fault_phase(
@@ -110,12 +111,32 @@ def build_fault_phase(
 
     # A pacer holds faults back until clients are served, unless the user's schedule or a set `interval` times them.
     needs_pacer = real_time and not test.schedule and not system.fault_model.interval
-    pacer = FaultPacer(int(workload.lasts(test) * outline.stretch), pace) if needs_pacer else None
-    phase = FaultPhase(plan, outages, PlanClock(outages, pacer), observers, guard)
+    length = int(workload.lasts(test) * outline.stretch)
+    pacer = FaultPacer(length, pace) if needs_pacer else None
+    startup = _startup_wait(test, system, length, real_time=real_time)
+    # The user's schedule keeps its times.
+    clock = PlanClock(outages, pacer, None if test.schedule else startup)
+    phase = FaultPhase(plan, outages, clock, observers, guard, startup)
+
+    def waited() -> int:
+        return 0 if startup is None else startup.total
+
     # An explicit number of operations (`is_counted`) or an outage can extend the phase, so its end is not fixed.
     if test.is_counted or any(fault.outage for fault in plan.faults):
-        return phase, OutageRequests(outages, requests)
-    return phase, TimeLimit(outline.time, requests)
+        requests = OutageRequests(outages, requests, waited)
+    else:
+        requests = TimeLimit(outline.time, requests, waited)
+    return phase, requests if startup is None else StartupRequests(startup, requests, calls.faults)
+
+
+def _startup_wait(test: Test, system: System, length: int, *, real_time: bool) -> StartupWait | None:
+    """Return None if the run never waits: its requests are fixed, the user limits its real time, or it need not."""
+    model = system.fault_model
+    is_fixed = test.requests or (real_time and not test.open_ended)
+    if is_fixed or not (test.rules.waits_for_startup and starts_take_time(system) and serves_during_faults(model)):
+        return None
+    limit = model.liveness or DEFAULT_LIVENESS_NS
+    return StartupWait(test.servers, length, model.failover or 0, limit)
 
 
 def _paced(requests: Generator, test: Test, workload: Workload, calls: Calls, pace: int) -> Generator:
@@ -205,6 +226,7 @@ class FaultPhase:
         "_guard",
         "_initial_actions",
         "_is_healed",
+        "_startup",
         "_stops",
         "_unreached",
         "clock",
@@ -222,7 +244,9 @@ class FaultPhase:
         clock: PlanClock,
         initial_actions: Sequence[Action] = (),
         guard: KeyGuard | None = None,
+        startup: StartupWait | None = None,
     ) -> None:
+        self._startup = startup
         self._guard = guard
         self._initial_actions = list(initial_actions)
         self.controller = controller
@@ -254,6 +278,15 @@ class FaultPhase:
         self.clock.begin(now)
         self.controller.begin(now)
 
+    def expect_startup(self, now: int, first_start: int) -> None:
+        if self._startup is not None:
+            self._startup.begin(now, first_start)
+
+    def advance(self, now: int) -> None:
+        self.clock.advance(now)
+        if self._startup is not None:
+            self._startup.advance(now)
+
     def wake(self, now: int) -> int:
         """When to call `next` again at the latest, or NEVER."""
         wake = self._stops[0].time if self._stops else NEVER
@@ -263,6 +296,8 @@ class FaultPhase:
             wake = min(wake, self._added[0].time)
         if self._stops or self._armed:
             wake = min(wake, self.clock.limit)
+        if self._startup is not None and (due := self._startup.wake) is not None:
+            wake = min(wake, due)
         return self.controller.wake(now, wake)
 
     @property
@@ -272,6 +307,16 @@ class FaultPhase:
 
     def next(self, now: int) -> list[Action]:
         """The actions that are due."""
+        if self._startup is None:
+            return self._due_actions(now)
+        self._startup.decide()
+        actions = self._due_actions(now)
+        for action in actions:
+            if isinstance(action, Undo):  # The runtime confirms the end of a kill only once its servers are ready.
+                self._startup.fault_ended(action.unit)
+        return actions
+
+    def _due_actions(self, now: int) -> list[Action]:
         clock = self.clock
         actions = self.controller.actions(now)
         if self._initial_actions:
@@ -307,6 +352,8 @@ class FaultPhase:
             return []  # It ends with its phase.
         if self._guard is not None and fault.family != "stall":  # a thread suspension
             self._guard.began(unit)
+        if self._startup is not None:
+            self._startup.fault_began(unit)
         # `patient-clients` has its own rules (patient_clients.py).
         if fault.timeout and fault.family != "patient-clients":
             self.timeouts[fault.unit] = fault.timeout
@@ -323,15 +370,21 @@ class FaultPhase:
         self.controller.ended(unit, now)
         if self._guard is not None:
             self._guard.ended(unit, now)
+        if self._startup is not None:
+            self._startup.fault_ended(unit)
 
     def succeeded(self) -> None:
         """An operation has succeeded."""
+        if self._startup is not None:
+            self._startup.succeeded()
         self.clock.succeeded(self._due[0].time if self._due else None)
 
     def end(self) -> None:
         """Cancel all pending faults, because recovery begins."""
         self._unreached.update(self._armed, self._not_due_yet())
         self.controller.end()
+        if self._startup is not None:
+            self._startup.end()
         self._armed.clear()
         self._due.clear()
         self._added.clear()

@@ -17,6 +17,7 @@ from splitbrain.reports.metrics.churn import describe_fault_sequence
 from splitbrain.reports.metrics.crash_points import describe_locations, last_faults_at_points
 from splitbrain.reports.metrics.suspension import stall_before_crash
 from splitbrain.reports.model.failure import IGNORED_PREFIX
+from splitbrain.reports.model.origin import LIVENESS
 from splitbrain.reports.model.pass_rule import scopes_of
 from splitbrain.reports.model.reason_codes import CHECKER_ERROR, FAILED_AFTER_START, InconclusiveReason
 from splitbrain.reports.model.record import NO_PROMISE, Crash, Doubt, Finding, Grade, RunRecord
@@ -106,7 +107,7 @@ def record_of(
         waited=summary.waited,
         started_at=summary.started_at,
         warmed_at=summary.warmed_at,
-        tested=metrics.tested,
+        tested=replace(metrics.tested, unrecovered=sum(map(_is_excused_outage, observed))),
         objection=(objection.grade, objection.sentence) if objection else None,
         assertions=run.runtime.assertions,
         place=describe_fault_sequence(summary.changes) if has_failed else "",
@@ -224,6 +225,10 @@ def _checker_errors(reasons: Sequence[InconclusiveReason]) -> list[InconclusiveR
 def _checker_traceback(checked: Verdicts) -> tuple[str, ...]:
     errors = (verdict for verdict in checked.verdicts if isinstance(verdict, CheckerError))
     return next((cast(tuple[str, ...], error.details.get("traceback", ())) for error in errors), ())
+
+
+def _is_excused_outage(failure: Observed) -> bool:
+    return failure.name == LIVENESS and failure.permission is not None
 
 
 def _with_final_excuse(crash: Crash, observed: Observed) -> Crash:

@@ -149,11 +149,15 @@ class Runner:
             recovery=self._recovery,
         )
 
-    def begin(self, now: int) -> None:
-        """Start the run at this time on the runtime's clock instead of 0, because its nodes were not ready earlier."""
+    def begin(self, now: int, first_start: int = 0) -> None:
+        """Start the run at this time on the runtime's clock instead of 0, because its nodes were not ready earlier.
+
+        `first_start` is the time that they needed before that clock's 0.
+        """
         self.has_begun = True
         self._started_at = self._now = now
         self._faults.begin(now)
+        self._faults.expect_startup(now, first_start + now)
 
     def expect_recovery(self, recovery: int) -> None:
         """Space the faults for a system that may take this long to recover."""
@@ -210,6 +214,7 @@ class Runner:
             units=tuple(self._faults.units.values()),
             findings=tuple(self._incidents.findings),
             liveness=self._warm_up_violation or recovery,
+            liveness_clients=self._recovery.remaining_clients,
             lost=tuple(self._incidents.lost_hosts),
             crashes=tuple(self._incidents.crashes),
             waited=self._faults.clock.waited,
@@ -311,7 +316,7 @@ class Runner:
         return None if self._warm_up is None or self._incidents.lost_hosts else self._warm_up.violation
 
     def _advance_clock(self, now: int) -> None:
-        self._faults.clock.advance(now)
+        self._faults.advance(now)
         self._now = now
 
     def _stop_requests(self) -> None:

@@ -33,6 +33,7 @@ class BaseRuntime(Generic[AnyInjector]):
     sets `_assertions`.
     """
 
+    first_start = 0
     _injector: AnyInjector
     _clients: Sequence[Client]
     _assertions: Collector | None = None

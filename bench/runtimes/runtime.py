@@ -137,6 +137,10 @@ class Runtime(Protocol):
         """How long a server takes to start again, nanoseconds; 0 if that is not known."""
 
     @property
+    def first_start(self) -> int:
+        """How long the servers took to become ready before the clock's 0, nanoseconds; 0 if that is not known."""
+
+    @property
     def has_broken_assertion(self) -> bool:
         """Whether a server has reported a failed assertion so far. The record will include it."""
 

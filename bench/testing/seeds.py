@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from functools import wraps
 from inspect import iscoroutinefunction
-from typing import Any, Final, TypeVar, cast
+from typing import Any, Final, NamedTuple, TypeVar, cast
 
 from splitbrain.errors import UsageError
 
@@ -16,6 +16,9 @@ NOTE: Final = "Splitbrain note: "
 """The start of a line that `verify` prints about a test that passes. The plug-in shows it although it was captured."""
 CAVEAT: Final = "Splitbrain caveat "
 """The same for a caveat, followed by `CODE: TEXT`. The plug-in shows each code once per test function."""
+UNRECOVERED: Final = "Splitbrain: this run did not recover"
+"""The line for a run that its declaration excuses. The plug-in counts these for each test function."""
+_SKIPPED_RUN: Final = "_splitbrain_skipped_run"
 
 
 class InterruptedFailureError(AssertionError):
@@ -30,7 +33,7 @@ def seeds(chosen: int | Iterable[int]) -> Callable[[F], F]:
     ...     verify("raft", seed=seed, time="1s")
     >>> test_raft(seed=3)
 
-    The test fails if `verify` skips all of its seeds.
+    The test fails if `verify` skips too many of its seeds: see docs/reference/results.md#how-a-command-is-decided.
 
     Args:
         chosen: The number of seeds, starting at 0, or a list of seeds.
@@ -53,24 +56,26 @@ def seeds(chosen: int | Iterable[int]) -> Callable[[F], F]:
     return mark
 
 
-def inconclusive(reason: str) -> Exception:
-    """The `SkipTest` that `verify` raises for an inconclusive run."""
-    from unittest import SkipTest  # The pytest plug-in imports this module at startup.
+class SkippedRun(NamedTuple):
+    """An inconclusive run that `verify` has skipped. pytest-xdist sends it between processes as a plain tuple."""
 
-    error = SkipTest(f"inconclusive: {reason}")
-    vars(error)["is_inconclusive"] = True
-    return error
+    message: str
+    grade: str = "unknown"
+    reason_code: str = ""
+    is_unrecovered: bool = False
+
+    def as_exception(self) -> Exception:
+        from unittest import SkipTest  # The pytest plug-in imports this module at startup.
+
+        error = SkipTest(self.message)
+        vars(error)[_SKIPPED_RUN] = self
+        return error
 
 
-def is_inconclusive_skip(error: BaseException) -> bool:
-    """Return whether `error` is the skip for an inconclusive run, as opposed to, say, a missing program."""
-    return getattr(error, "is_inconclusive", False)
-
-
-def all_skipped(count: int, reason: str) -> str:
-    """Return the failure message for a test whose `count` seeds were all skipped, the last one for `reason`."""
-    which = "the only seed that was tried" if count == 1 else f"all {count} seeds that were tried"
-    return f"this test is inconclusive: {which} had to be skipped\n  {reason}"
+def skipped_run(error: BaseException) -> SkippedRun | None:
+    """Return the inconclusive run that `error` skips. Another skip, say for a missing program, has none."""
+    run = getattr(error, _SKIPPED_RUN, None)
+    return run if isinstance(run, SkippedRun) else None
 
 
 class _Subtests:
@@ -79,7 +84,7 @@ class _Subtests:
     def __init__(self, case: Any) -> None:
         self._case = case
         self._tried = 0
-        self._skipped: list[tuple[int, Exception]] = []
+        self._skipped: list[tuple[int, SkippedRun]] = []
 
     @contextmanager
     def of(self, seed: int) -> Iterator[None]:
@@ -88,17 +93,20 @@ class _Subtests:
             try:
                 yield
             except Exception as error:
-                if not is_inconclusive_skip(error):
+                if (run := skipped_run(error)) is None:
                     raise
-                self._skipped.append((seed, error))
+                self._skipped.append((seed, run))
 
     def close(self) -> None:
+        from .quota import quota_failure  # The pytest plug-in imports this module at startup.
+
         __tracebackhide__ = True
-        if len(self._skipped) == self._tried:
-            raise AssertionError(all_skipped(self._tried, str(self._skipped[-1][1])))
+        skipped = [run for _, run in self._skipped]
+        if message := quota_failure(self._tried - len(skipped), skipped):
+            raise AssertionError(message)
         for seed, skip in self._skipped:
             with self._case.subTest(seed=seed):
-                raise skip
+                raise skip.as_exception()
 
 
 def _as_method(function: F) -> F:

@@ -41,7 +41,7 @@ from ..shrinking.shrinker import shrink
 from ..storage.run_directory import REPORT, link_latest, run_path
 from ..time_budget import TimeBudget
 from ..verdict_guard import VerdictGuard
-from .seeds import CAVEAT, NOTE, InterruptedFailureError, inconclusive
+from .seeds import CAVEAT, NOTE, UNRECOVERED, InterruptedFailureError, SkippedRun
 
 __unittest = True  # leaves this module out of the tracebacks of unittest
 
@@ -70,8 +70,8 @@ def verify(
     ...
 
     Raises AssertionError, with the shrunk failure and its command, if the run fails, cannot be checked, or has no
-    successful operation. Any other inconclusive run raises SkipTest, or passes if it has explicit `requests`. Other
-    errors are those of `run`.
+    successful operation. A tolerated inconclusive run raises SkipTest, or passes if it has explicit `requests`. Too
+    many skips fail a test: see docs/reference/results.md#how-a-command-is-decided. Other errors are those of `run`.
 
     `--emit-test` sets `kept_for`, `original`, `needs` and `recorded_on`: see
     docs/reference/reports.md#regression-tests.
@@ -81,7 +81,7 @@ def verify(
         runs_dir: Where to save a failed run.
         kept_for: The failure that the test guards against. It enables the variations.
         original: The test before shrinking.
-        needs: The steps that must still succeed, such as `admin.compact` or `clean-shutdown`.
+        needs: What the system must still achieve, such as `admin.compact` or `served-after-faults=12`.
         recorded_on: The architecture on which external servers failed. On another one, a pass raises SkipTest.
         options: The arguments of `Test`.
     """
@@ -115,10 +115,14 @@ def verify(
         result = _discarded(result)
         if kept_for:
             _skip_on_other_architecture(result.test, recorded_on)
+        is_unrecovered = bool(record.tested and record.tested.unrecovered)
+        if is_unrecovered:
+            sys.stdout.write(f"{UNRECOVERED}\n")
         if assessment.status == "inconclusive":
             if kept_for:  # A skipped test would look as if the bug were fixed.
                 raise AssertionError(for_stdout(printable(f"INCONCLUSIVE  {assessment.reason}")))
-            raise inconclusive(assessment.reason)
+            message = f"inconclusive: {assessment.reason}"
+            raise SkippedRun(message, record.grade, record.reason_code, is_unrecovered).as_exception()
         _report_pass(assessment)
         return result
 
@@ -137,7 +141,7 @@ def _skip_on_other_architecture(test: Test, recorded_on: str) -> None:
     mismatch = architecture_mismatch(recorded_on)
     if mismatch and runtime_kind_for(test).uses_tracer:
         advice = "run it there, or find the bug here with the unfixed server and emit another test"
-        raise inconclusive(f"this test may miss its bug, because {mismatch}: {advice}")
+        raise SkippedRun(f"inconclusive: this test may miss its bug, because {mismatch}: {advice}").as_exception()
 
 
 def _report_pass(assessment: Assessment) -> None:

@@ -1,7 +1,7 @@
 """Which runs a command may tolerate although they are not valid. Whatever `TOLERATED` does not list blocks a pass."""
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Final, Literal, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Final, Literal, NamedTuple, Protocol, TypeAlias
 
 from splitbrain.compat.former_codes import reason_code_of
 
@@ -20,7 +20,7 @@ TOLERATED: Final[Mapping[tuple[Scope, ...], tuple[str, ...]]] = {
         *("no-success", "operation-never-succeeded", "few-successes", "few-successes-under-faults"),
         *("no-write", "no-write-before-recovery", "no-thread-suspended", "nothing-to-check", "checker-limit"),
     ),
-    # The system may have stopped working.
+    # The system may have stopped working. Unless a declaration permits that, the run has an unconfirmed failure too.
     ("campaign",): ("stopped-serving", "partly-stopped-serving", "unread-keys", "majority-unavailable", "overloaded"),
 }
 """The reason codes that may be tolerated, by the scopes that do so. docs/reference/results.md shows this table."""
@@ -35,6 +35,17 @@ class Outcome(Protocol):
     def reason_code(self) -> str: ...
     @property
     def doubts(self) -> "tuple[Doubt, ...]": ...
+    @property
+    def unconfirmed_failure(self) -> str: ...
+
+
+class PlainOutcome(NamedTuple):
+    """An `Outcome` without its run."""
+
+    grade: str
+    reason_code: str = ""
+    doubts: "tuple[Doubt, ...]" = ()
+    unconfirmed_failure: str = ""
 
 
 def permits_pass(run: Outcome, scope: Scope = "campaign") -> bool:
@@ -42,6 +53,8 @@ def permits_pass(run: Outcome, scope: Scope = "campaign") -> bool:
 
     A campaign tolerates the most. So the default also tells whether a run may be replaced or discarded.
     """
+    if run.unconfirmed_failure:
+        return False
     return run.grade == "valid" or scope in scopes_of(reason_code_of(run.grade, run.reason_code, run.doubts))
 
 

@@ -11,6 +11,8 @@ from ..formatting.text import pluralize
 MAX_NAMED_TYPES: Final = 2  # `summary` only counts the fault types if there are more.
 ADMIN_PREFIX: Final = "admin."  # `episodes` counts an administrative operation under a name such as `admin.compact`.
 CLEAN_SHUTDOWN: Final = "clean-shutdown"  # The need of a crash during a shutdown, so that a hang is no fix.
+SERVED_AFTER_FAULTS: Final = "served-after-faults="  # The need for `served_after_faults`, followed by that number.
+MIN_STORED_SERVICE: Final = 3  # A smaller number is not stored, because every stored test needs one success.
 
 
 class RunCounts(msgspec.Struct, frozen=True, kw_only=True):
@@ -45,6 +47,10 @@ class RunCounts(msgspec.Struct, frozen=True, kw_only=True):
     warm_up_operations: int = 0
     warm_up_succeeded: int = 0
     """The warm-up's part of all operations, and of `succeeded`. Reports leave it out of their counts."""
+    served_after_faults: int = 0
+    """Operations that succeeded, or were rightly refused, after the last fault had ended. 0 if none succeeded."""
+    unrecovered: int = 0
+    """Runs that did not recover, which their declaration permits."""
 
     def __add__(self, other: "RunCounts") -> "RunCounts":
         return RunCounts(
@@ -63,6 +69,8 @@ class RunCounts(msgspec.Struct, frozen=True, kw_only=True):
             episodes=dict(sorted((Counter(self.episodes) + Counter(other.episodes)).items())),
             warm_up_operations=self.warm_up_operations + other.warm_up_operations,
             warm_up_succeeded=self.warm_up_succeeded + other.warm_up_succeeded,
+            served_after_faults=self.served_after_faults + other.served_after_faults,
+            unrecovered=self.unrecovered + other.unrecovered,
         )
 
     @property
@@ -87,9 +95,13 @@ class RunCounts(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def needs(self) -> tuple[str, ...]:
-        """The administrative operations that succeeded, and `CLEAN_SHUTDOWN` after a crash during a shutdown."""
-        operations = tuple(name for name in self.episodes if name.startswith(ADMIN_PREFIX))
-        return (*operations, CLEAN_SHUTDOWN) if self.shutdown_crashes else operations
+        """What a failed run achieved, and a fix must still achieve. A hang is no fix for a crash during a shutdown."""
+        needs = [name for name in self.episodes if name.startswith(ADMIN_PREFIX)]
+        if self.shutdown_crashes:
+            needs.append(CLEAN_SHUTDOWN)
+        if self.served_after_faults >= MIN_STORED_SERVICE:
+            needs.append(f"{SERVED_AFTER_FAULTS}{self.served_after_faults}")
+        return tuple(needs)
 
     @property
     def faults(self) -> int:

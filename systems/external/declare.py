@@ -15,7 +15,17 @@ from ..database import SERVER, Adapter, Check, Group, Site, supports_membership_
 from ..groups import adapters_in, defines, is_application
 from ..knobs import Knob
 from ..node import ClientNode, Node
-from ..system import Deployment, FaultModel, NamedWorkload, System, Tolerance, everyone, one_of_many, one_or_minority
+from ..system import (
+    DEFAULT_LIVENESS_NS,
+    Deployment,
+    FaultModel,
+    NamedWorkload,
+    System,
+    Tolerance,
+    everyone,
+    one_of_many,
+    one_or_minority,
+)
 
 DEFAULTS: Mapping[str, int] = MappingProxyType(
     {"time": 30 * SECOND, "operations": 1_000_000, "rate": 300, "timeout": 2 * SECOND, "clients": 6, "keys": 5}
@@ -41,7 +51,7 @@ def external(
     knobs: Mapping[str, Knob] = MappingProxyType({}),
     after_start: Callable[[Site], object] | None = None,
     tolerance: Tolerance = MINORITY,
-    liveness: Duration | None = 30 * SECOND,
+    liveness: Duration | None = DEFAULT_LIVENESS_NS,
     failover: Duration | None = None,
     tempo: float = 4.0,
     servers: int = 3,
@@ -72,7 +82,8 @@ def external(
             it succeeds.
         tolerance: The faults that the servers tolerate. By default, a minority (at least one server) may be killed or
             paused, all may lose power, and links may be cut.
-        liveness: The time after the faults within which every client must be served again. None disables this check.
+        liveness: The time after the faults within which every client must be served again. None excuses a run that does
+            not recover: see docs/reference/results.md#liveness.
         failover: The longest time needed to replace a leader that is down; 0 means never. None means unknown, unless
             the adapter declares it.
         tempo: A multiplier for fault durations, relative to the bundled systems.

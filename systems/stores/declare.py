@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from splitbrain.errors import UsageError
-from splitbrain.support.units import SECOND, Duration
+from splitbrain.support.units import Duration
 
 from ..admin import steps_of
 from ..course_lab import CourseLab
@@ -19,7 +19,7 @@ from ..database import SERVER, Adapter, AdminStep, Group, Program, Site
 from ..external.declare import MINORITY, deploy, external, require_start_step
 from ..knobs import Knob, require_knobs
 from ..log_patterns import FailOnLog
-from ..system import NamedWorkload, System, Tolerance
+from ..system import DEFAULT_LIVENESS_NS, NamedWorkload, System, Tolerance
 from .adapter import CommandLine, StoreAdapter, StoreAdapterWithRoles, Text
 from .command import split_command
 from .fields import CLUSTER_FIELDS, SECRET_FIELDS, SERVER_FIELDS, FieldSettings, fields_in, require_known_fields
@@ -67,7 +67,7 @@ def store(
     options: Mapping[str, tuple[str, ...]] = {},
     knobs: Mapping[str, Knob] = {},
     tolerance: Tolerance = MINORITY,
-    liveness: Duration | None = 30 * SECOND,
+    liveness: Duration | None = DEFAULT_LIVENESS_NS,
     failover: Duration | None = None,
     starts_within: Duration | None = None,
     defaults: Mapping[str, int] = {},

@@ -89,6 +89,7 @@ def test_one_inconclusive_run_in_a_campaign(fields, known, exit_code):
 )
 def test_a_rerun_without_a_verdict(grade, exit_code):
     tally = Tally()
+    tally.add(row(0, ""))
     tally.add_rerun(row(-1, "", grade=grade))
     assert Triage(tally).exit_code == exit_code
 
@@ -115,6 +116,7 @@ def test_a_series_tolerates_only_a_few_runs_with_untested_faults(codes, exit_cod
 @pytest.mark.parametrize(("code", "exit_code"), [("no-fault-effect", VALID), ("disk-stall-exit", NOT_A_PASS)])
 def test_the_unconfirmed_failure_of_a_rerun_counts(code, exit_code):
     tally = Tally()
+    tally.add(row(0, ""))
     tally.add_rerun(row(-1, code))
     assert Triage(tally).exit_code == exit_code
 

@@ -63,6 +63,7 @@ RUNS = {
     "reports_aborts": "app-7",
     "requires_every_server": "unread-server",
     "requires_go_lock_count": "go",
+    "requires_recovery": "unbounded",
     "runs_as_docker": "app-4",
     "runs_threads_during_syncs": "service-kill",
     "scans_logs": "surviving",
@@ -79,6 +80,7 @@ RUNS = {
     "upgrades_gracefully": "upgrade",
     "verifies_probe_writes": "../../0.3/runs/03-mvcc-snapshot-valid",
     "waits_for_blackout": "blackout",
+    "waits_for_startup": "late-start",
 }
 """Flags that change a replay, with a run directory relative to `0.10-flags/runs`."""
 SEARCHES = {

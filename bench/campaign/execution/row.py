@@ -24,7 +24,7 @@ from splitbrain.reports.model.run_counts import RunCounts, after_warm_up
 from ...definition.choices import with_choices
 from ...definition.recorded_walk import with_walk
 from ...definition.test import Requests, Test
-from ...exit_codes import BAD_INPUT, OWN_ERROR, exit_code_for
+from ...exit_codes import exit_code_for
 
 VERSION: Final = 1
 """The format version. Later versions may add fields, but never change the meaning of existing ones."""
@@ -194,7 +194,7 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def exit_code(self) -> int:
         """The exit code that this run would have on its own."""
-        return {NOT_STARTED: BAD_INPUT, ERROR: OWN_ERROR}.get(self.grade) or exit_code_for(self.grade)
+        return exit_code_for(self.grade)
 
     @property
     def name(self) -> str:

@@ -17,15 +17,16 @@ from msgspec.structs import replace
 
 from splitbrain.reports.formatting.labels import verdict_name
 from splitbrain.reports.formatting.normalize import normalize_message
-from splitbrain.reports.formatting.text import pluralize
+from splitbrain.reports.formatting.text import pluralize, sanitize_text
 from splitbrain.reports.metrics.branches import Branches
 from splitbrain.reports.metrics.crash_points import RunCoverage, SiteCoverage
 from splitbrain.reports.metrics.handlers import HandlerCoverage
 from splitbrain.reports.model.assertions import AssertionCoverage, Share
-from splitbrain.reports.model.pass_rule import Scope, permits_pass
+from splitbrain.reports.model.pass_rule import PlainOutcome, permits_pass
 from splitbrain.reports.model.run_counts import RunCounts
 
-from ...exit_codes import INVALID, VALID, worst
+from ...checking.command_result import Command, CommandResult, Runs, result_of
+from ...exit_codes import INVALID, VALID
 from ..execution.forecast import Outlook
 from ..execution.row import INCONCLUSIVE, Arcs, ResultRow
 from .caveats import CaveatCounts
@@ -222,10 +223,15 @@ class Tally:
         candidates = (row, *map(row.named_after, row.further_failures))
         return next((candidate for candidate in candidates if not self._is_known(candidate)), row)
 
-    def exit_code(self, scope: Scope) -> int:
-        """The worst exit code of the runs that are neither known nor tolerated. The caller limits the latter."""
-        examples = (bucket.examples[0] for bucket in self.buckets.values() if not bucket.known)
-        return worst(example.exit_code for example in examples if not permits_pass(example, scope))
+    def result(self, command: Command) -> CommandResult:
+        """The result of a command that made these runs. Each test includes all workloads that its search chose."""
+        tests = sorted(self.runs.items(), key=lambda item: item[1].configuration)
+        names = {index: self._name_of_test(test.configuration) for index, test in tests}
+        runs = [Runs(PlainOutcome("valid"), test.grades["valid"], index, names[index]) for index, test in tests]
+        for bucket in self.buckets.values():
+            for index, number in bucket.tests.items():
+                runs.append(Runs(bucket.examples[0], number, index, names.get(index, ""), bucket.known))
+        return result_of(runs, command)
 
     def runs_of(self, tests: Iterable[int]) -> int:
         """The number of runs of the tests with these positions in the plan."""
@@ -238,6 +244,14 @@ class Tally:
     def caveat_sentences(self) -> list[str]:
         """One line for each system and each type of caveat that applies to its runs as a whole."""
         return [f"{self.name_of(each.system)}: {each.sentence}" for each in self.caveats.warnings()]
+
+    @property
+    def recovery_sentences(self) -> list[str]:
+        """For each system whose declaration has excused runs that did not recover, a line with their number."""
+        counts = ((system, tested.unrecovered) for system, tested in sorted(self.by_system.items()))
+        return [
+            f"{self.name_of(system)}: {pluralize(count, 'run')} did not recover" for system, count in counts if count
+        ]
 
     @property
     def unreached_handlers(self) -> dict[str, HandlerCoverage]:
@@ -339,6 +353,11 @@ class Tally:
     def sorted(self) -> Iterator[SignatureBucket]:
         """Return the buckets in display order."""
         return iter(sorted(self.buckets.values(), key=lambda bucket: bucket.rank))
+
+    def _name_of_test(self, test: ConfigurationKey) -> str:
+        """Return the system's name, followed by the configuration if the system has several."""
+        has_others = sum(each.configuration.system == test.system for each in self.runs.values()) > 1
+        return sanitize_text(", ".join(filter(None, (self.name_of(test.system), *(test[1:] if has_others else ())))))
 
     def _add_handlers(self, row: ResultRow) -> None:
         if row.handlers is UNSET:

@@ -9,7 +9,11 @@ from pathlib import Path
 from typing import Final
 
 from splitbrain.reports.formatting.labels import verdict_name
-from splitbrain.reports.model.run_counts import RunCounts
+from splitbrain.reports.model.pass_rule import Outcome, PlainOutcome
+
+from ...checking.command_result import Runs
+from ...pipeline.run import RunResult
+from ..execution.row import NOT_STARTED
 
 SIGNIFICANCE_LEVEL: Final = 0.05
 
@@ -23,21 +27,40 @@ class VersionTally:
     passed: int = 0
     others: Counter[str] = field(default_factory=Counter)
     example: Path | None = None
-    tested: RunCounts = field(default_factory=RunCounts)
+    results: list[RunResult] = field(default_factory=list)
+    unmet_need: str = ""
+    """Why its runs do not show that the failure is gone, although none has failed."""
+    _outcomes: list[Outcome] = field(default_factory=list)
 
     @property
     def runs(self) -> int:
         return self.found + self.passed
 
-    def add(self, grade: str, found_by: Collection[str], checks: Collection[str], directory: Path | None) -> None:
+    @property
+    def has_failed(self) -> bool:
+        return any(result.found_by for result in self.results)
+
+    def add(self, result: RunResult, checks: Collection[str], *, is_passed: bool) -> None:
         """Count a run. It reproduces the failure if it fails one of these `checks`."""
+        self.results.append(result)
+        self._outcomes.append(PlainOutcome("valid") if is_passed else result.record)
+        found_by = result.found_by
         if set(found_by) & set(checks):
             self.found += 1
-            self.example = self.example or directory
-        elif grade == "valid":
+            self.example = self.example or result.directory
+        elif is_passed:
             self.passed += 1
+        elif found_by:
+            self.others[f"failed another check ({', '.join(found_by)})"] += 1
         else:
-            self.others[f"failed another check ({', '.join(found_by)})" if found_by else verdict_name(grade)] += 1
+            self.others[verdict_name(result.grade)] += 1
+
+    def add_failed_start(self) -> None:
+        self._outcomes.append(PlainOutcome(NOT_STARTED))
+        self.others["did not start"] += 1
+
+    def outcomes(self, test: int) -> Iterator[Runs]:
+        return (Runs(outcome, test=test, name=self.label) for outcome in self._outcomes)
 
     def __str__(self) -> str:
         others = ", ".join(f"{count} {outcome}" for outcome, count in self.others.items())

@@ -51,7 +51,8 @@ def junit(name: str, triage: Triage, *, interrupted: bool = False, seconds: floa
     suite = SubElement(suites, "testsuite", {"name": sanitize_text(name), "skipped": str(outcomes["skipped"]), **size})
     suite.extend(cases)
     headline = ": ".join(filter(None, (triage.headline, tally.outcome)))
-    SubElement(suite, "system-out").text = "\n".join((headline, *map(printable, tally.caveat_sentences)))
+    remarks = (*tally.caveat_sentences, *tally.recovery_sentences)
+    SubElement(suite, "system-out").text = "\n".join((headline, *map(printable, remarks)))
     indent(suites)
     return tostring(suites, encoding="unicode") + "\n"
 

@@ -40,7 +40,8 @@ def markdown(name: str, triage: Triage) -> str:
     lines += [_row(row) for row in rows]
     for system, tested in sorted(tally.by_system.items()):
         lines += ["", _cell(tally.name_of(system)) + ": " + _escaped(printable(tested_sentence(tested)))]
-    for sentence in (*coverage_sentences(tally), *warning_sentences(tally), *tally.caveat_sentences):
+    remarks = (*tally.caveat_sentences, *tally.recovery_sentences)
+    for sentence in (*coverage_sentences(tally), *warning_sentences(tally), *remarks):
         lines += ["", _escaped(printable(sentence))]
     for system, shares in tally.assertions.items():  # A share says how many runs met an assertion.
         lines += ["", f"Assertions in {_cell(tally.name_of(system))}: {shares_sentence(shares)}", ""]

@@ -93,7 +93,7 @@ def overview(
         systems=systems,
         configurations=_without_empty_columns(table(tally)),
         origin=origin,
-        caveats=tally.caveat_sentences,
+        caveats=[*tally.caveat_sentences, *tally.recovery_sentences],
         totals=totals,
         coverage=coverage_sentences(tally),
     )

@@ -252,6 +252,7 @@ def ignored_lines(tally: Tally) -> Iterator[Line]:
     """Yield the ignored failures. Even `-q` prints them."""
     for (system, _), (seed, text) in sorted(tally.ignored.items()):
         yield Line(f"{sanitize_text(tally.name_of(system))}, seed {seed}: {text}", "unsure", verdict=True)
+    yield from (Line(sanitize_text(text), "unsure", verdict=True) for text in tally.recovery_sentences)
 
 
 def _assertion_lines(system: str, shares: Sequence[Share]) -> Iterator[Line]:

@@ -11,13 +11,13 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from ..grouping.inconclusive import RUNS_PER_INCONCLUSIVE
+from ...checking.command_result import RUNS_PER_INCONCLUSIVE
 from .failure_db import Sample, TrackedFailure
 from .reruns import rerun_limit
 from .resolution import Outcome, is_resolved, with_passes
 from .tracker import FailureTracker
 
-SAFETY_FACTOR: Final = 1 - 1 / RUNS_PER_INCONCLUSIVE
+SAFETY_FACTOR: Final = 1 - 1 / RUNS_PER_INCONCLUSIVE["campaign"]
 """Allows for as many further inconclusive runs as a passing campaign may have."""
 UNREACHABLE_SEEDS: Final = 10**9
 

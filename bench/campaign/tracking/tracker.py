@@ -25,7 +25,7 @@ from splitbrain.systems.running.names import is_cluster
 
 from ...definition.test import OPTIONS, Test, as_data
 from ...exit_codes import INVALID
-from ...regression.needs import unmet_stored_need
+from ...regression.needs import stored_service, unmet_service, unmet_stored_need
 from ...search.knob_choice import nearest_values, open_knobs, with_knobs
 from ..execution.job import Job
 from ..execution.row import RerunRow
@@ -108,8 +108,10 @@ class FailureTracker:
         example = self.tracked.examples[0]
         counts = [(each.purpose, each.tested) for each in self.reruns if each.of == example.key and each.tested]
         recorded = sum((tested for purpose, tested in counts if purpose == "example"), RunCounts())
-        total = sum((tested for _, tested in counts), RunCounts())
-        return bool(counts and unmet_stored_need(example.needs or (), recorded, total))
+        runs = [tested for _, tested in counts]
+        needs = example.needs or ()
+        problem = unmet_stored_need(needs, recorded, runs) or unmet_service(stored_service(needs), [recorded], runs)
+        return bool(runs and problem)
 
     def with_reruns(self) -> TrackedFailure:
         """Return the group with the reruns added to its counts. An original seed proves little, and is not counted."""

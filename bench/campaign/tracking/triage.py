@@ -7,11 +7,10 @@ from functools import partial
 
 from splitbrain.reports.formatting.text import pluralize
 
-from ...exit_codes import INVALID, NOT_A_PASS, VALID, worst
+from ...exit_codes import INVALID
 from ..execution.row import RerunRow
 from ..grouping.examples import stored_at
 from ..grouping.failure_groups import FailureGroup, failure_groups_of
-from ..grouping.inconclusive import inconclusive_reason_of
 from ..grouping.signature import FailureSignature
 from ..grouping.statuses import STATUSES, Status
 from ..grouping.tally import Tally
@@ -58,10 +57,10 @@ class Triage:
 
     @property
     def exit_code(self) -> int:
-        """The exit code, assuming no interruption. Inconclusive runs affect it only through `inconclusive_reason`."""
+        """The exit code, assuming no interruption."""
         if self.failure_db.is_failing:  # This includes unresolved failures that did not recur.
             return INVALID
-        return worst([self.tally.exit_code("campaign"), NOT_A_PASS if self.inconclusive_reason else VALID])
+        return self.tally.result("campaign").exit_code
 
     @property
     def caveat(self) -> str:
@@ -102,7 +101,9 @@ def triage_of(campaign_run: CampaignRun, *, interrupted: bool = False) -> Triage
     update = DatabaseUpdate(campaign_run, failure_groups)
     unseen = sorted(update.unseen_entries(), key=lambda each: STATUSES.index(each[1].status))
     shortfall = shortfall_of(tally.count, campaign_run.plan.size, interrupted=interrupted)
-    inconclusive_reason = "" if interrupted else inconclusive_reason_of(tally, has_reruns=bool(campaign_run.reruns))
+    inconclusive_reason = "" if interrupted else tally.result("campaign").reason
+    if inconclusive_reason and campaign_run.reruns and not tally.count:
+        inconclusive_reason = "no new test was run"
     summary = Summary(
         directory=name,
         started=campaign_run.started,

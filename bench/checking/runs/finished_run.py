@@ -29,6 +29,8 @@ class RunnerSummary:
     units: tuple[Unit, ...]
     findings: tuple[Finding, ...]  # violated invariants, assertions and final checks
     liveness: Liveness
+    liveness_clients: tuple[int, ...] = ()
+    """The threads that a recovered system must serve."""
     lost: tuple[str, ...] = ()  # a message for each server whose host was lost
     crashes: tuple[Crash, ...] = ()
     waited: int = 0

@@ -9,14 +9,11 @@ The *heal* is the end of fault injection, at the time `run.faults_end`. `run.ope
 interdependent services, such as those of a compose file.
 """
 
-from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
-from itertools import takewhile
 from typing import Final
 
 from splitbrain.checkers.stats import MIN_INVOCATIONS
 from splitbrain.histories.history import History
-from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.display import format_fault_detail
 from splitbrain.nemesis.effects import none_had_effect
 from splitbrain.nemesis.fault import Effect, Fault, Trigger
@@ -27,11 +24,18 @@ from splitbrain.reports.model.record import Grade
 from splitbrain.systems.traits import has_compound_operations, has_verified_declaration, serves_during_faults
 
 from .fault_coverage import is_any_tested
+from .missed_recovery import (
+    PARTLY_STOPPED_SERVING,
+    STOPPED_SERVING,
+    UNREAD_KEYS,
+    stopped_serving,
+    stopped_serving_one_kind,
+)
 from .replica_reads import too_few_readers
 from .run_metrics import RunMetrics, span_of
 from .unread_keys import requires_final_reads, unread_keys
 from .unserved_majority import unserved_majority
-from .writes import acknowledged_writes, was_served
+from .writes import acknowledged_writes
 
 TRY_OTHER_SEEDS: Final = "; try other seeds (--seeds 20)"
 """Advice for a single run, which is left out where many seeds are run."""
@@ -154,44 +158,6 @@ def little_work(run: RunMetrics) -> str:
     return few_successes(run) if succeeded < MIN_APPLICATION_SUCCESSES or not run.effective_faults else ""
 
 
-def stopped_serving(run: RunMetrics) -> str:
-    """No operation succeeded after the heal. In a run without faults, the last operations before it count too."""
-    before_heal = [op for op in run.operations if op.invoked < run.faults_end]
-    final_ops = run.operations[len(before_heal) :]
-    if not final_ops and not run.effective_faults:
-        final_ops = before_heal[-MIN_INVOCATIONS:]
-    if not final_ops or any(op.outcome == "ok" for op in final_ops):
-        return ""
-    unserved_count = sum(1 for _ in takewhile(lambda op: op.outcome != "ok", reversed(run.operations)))
-    advice = "see the server logs"
-    if run.effective_faults and not has_verified_declaration(run.system):
-        advice += "; if they need more time to recover, set `liveness`, or raise --timeout"
-    return (
-        f"the system stopped serving, and none of the last {pluralize(unserved_count, 'operation')} succeeded: {advice}"
-    )
-
-
-def stopped_serving_one_kind(run: RunMetrics) -> str:
-    """The system stopped serving one type of operation, on all keys or on one key.
-
-    Other operations would hide this: a store whose disk is full keeps serving reads.
-    """
-    # The unserved operations since the last served one, under keys such as ("write", "") and ("write", " on key x").
-    unserved: defaultdict[tuple[str, str], list[Operation]] = defaultdict(list)
-    for op in run.operations:
-        for group in {(op.f, ""), (op.f, "" if op.key is None else f" on key {op.key}")}:
-            if was_served(op):
-                unserved.pop(group, None)
-            else:
-                unserved[group].append(op)
-
-    # Report the longest streak. Faults may explain one that ended before the heal.
-    for (f, on_key), streak in sorted(unserved.items(), key=lambda item: (-len(item[1]), item[0])):
-        if len(streak) >= MIN_INVOCATIONS and (not run.effective_faults or streak[-1].invoked >= run.faults_end):
-            return f"the system stopped serving {f}{on_key}: none of the last {len(streak):,} succeeded; see its logs"
-    return ""
-
-
 def no_final_read(run: RunMetrics) -> str:
     """A written key was not read after the faults, although the system promises to recover."""
     return unread_keys(run) if requires_final_reads(run) else ""
@@ -256,10 +222,10 @@ RULES: Final[Sequence[tuple[Grade, str, Callable[[RunMetrics], str]]]] = (
     ("vacuous", "no-write", no_write),
     ("vacuous", "no-write-before-recovery", no_write_before_recovery),
     ("vacuous", "few-successes", few_successes),
-    ("vacuous", "stopped-serving", stopped_serving),
-    ("vacuous", "unread-keys", no_final_read),
+    ("vacuous", STOPPED_SERVING, stopped_serving),
+    ("vacuous", UNREAD_KEYS, no_final_read),
     ("vacuous", UNREAD_SERVERS, too_few_readers),
-    ("vacuous", "partly-stopped-serving", stopped_serving_one_kind),
+    ("vacuous", PARTLY_STOPPED_SERVING, stopped_serving_one_kind),
     ("inert", "no-operation-under-faults", no_operation_under_faults),
     ("inert", "no-fault-effect", no_upgrade),
     ("vacuous", "no-fault-tested", no_fault_tested),
@@ -270,9 +236,9 @@ RECOVERY_RULES: Final[Sequence[tuple[Grade, str, Callable[[RunMetrics], str]]]] 
     ("vacuous", "no-write", no_write),
     ("vacuous", "no-write-before-recovery", no_write_before_recovery),
     ("vacuous", "few-successes", little_work),
-    ("vacuous", "stopped-serving", stopped_serving),
-    ("vacuous", "unread-keys", no_final_read),
-    ("vacuous", "partly-stopped-serving", stopped_serving_one_kind),
+    ("vacuous", STOPPED_SERVING, stopped_serving),
+    ("vacuous", UNREAD_KEYS, no_final_read),
+    ("vacuous", PARTLY_STOPPED_SERVING, stopped_serving_one_kind),
     ("inert", "no-fault-effect", no_upgrade),
     ("vacuous", "no-fault-tested", no_fault_tested),
 )

@@ -15,6 +15,7 @@ from ..decision import Explanation, Observed
 from ..grades import failure_sentences
 from .expiry import ExpiryDeclarations
 from .failed_programs import early_failure
+from .missed_recovery import missed_recovery
 from .refused_moves import refused_move_explanations
 from .run_metrics import RunMetrics
 
@@ -30,6 +31,8 @@ def observed_failures(run: RunMetrics, verdicts: Sequence[Verdict], findings: Se
         advice = "if the application was still starting, add a `healthcheck` that passes only once it is ready"
         startup = Explanation(reason_codes.EARLY_TEST_FAILURE, f"{sentence}; {advice}")
         observed.append(Observed(sentence, program.f, explanations=(startup,)))
+    if unrecovered := missed_recovery(run):
+        observed.append(unrecovered)
     return observed
 
 

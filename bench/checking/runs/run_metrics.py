@@ -21,7 +21,7 @@ from ...definition.test import Test
 from ...definition.workload import Workload
 from .finished_run import FinishedRun
 from .leaders import Leaders
-from .writes import acknowledged_writes
+from .writes import acknowledged_writes, was_served
 
 
 class RunMetrics:
@@ -128,9 +128,16 @@ class RunMetrics:
             ),
             shutdown_crashes=self.finished.runtime.shutdown_crashes,
             unclean_shutdowns=self.finished.runtime.unclean_shutdowns,
+            served_after_faults=self._served_after_faults(),
             # The number of faults of each type.
             episodes=dict(sorted(Counter(map(coverage_name, self.effective_faults)).items())),
         )
+
+    def _served_after_faults(self) -> int:
+        transient = (effect for effect in self.effective_faults if effect.family not in PERMANENT)
+        last_stop = max((span_of(effect, self.faults_end)[1] for effect in transient), default=0)
+        served = [op for op in self.after_warm_up if (op.completed or 0) >= last_stop and was_served(op)]
+        return len(served) if any(op.outcome == "ok" for op in served) else 0
 
 
 class ActiveTime:

@@ -17,17 +17,24 @@ MAX_LISTED_KEYS: Final = 8
 
 def unread_keys(run: RunMetrics) -> str:
     """Describe the written keys that lack a successful final read. Return "" if there are none."""
-    final_reads = [op for op in run.final_operations if not is_write(op)]
-    if keys := _keys_with_failed_reads(run, final_reads):
-        subject = "" if keys == [None] else f" of {format_keys(keys)}"
-        advice = "" if has_verified_declaration(run.system) else ", or raise `liveness` if recovery takes longer"
-        return f"no final read{subject} succeeded, so a lost write would go unnoticed: see the server logs{advice}"
-    if keys := _omitted_keys(run, final_reads):
+    if failed := failed_final_reads(run):
+        return failed
+    if keys := _omitted_keys(run, _final_reads(run)):
         return (
             f"the final reads omit {format_keys(keys)}, so a lost write would go unnoticed: "
             "read every written key in the workload's `final`"
         )
     return ""
+
+
+def failed_final_reads(run: RunMetrics) -> str:
+    """Describe the written keys whose final reads all failed. Return "" if there are none."""
+    keys = _keys_with_failed_reads(run, _final_reads(run))
+    if not keys:
+        return ""
+    subject = "" if keys == [None] else f" of {format_keys(keys)}"
+    advice = "" if has_verified_declaration(run.system) else ", or raise `liveness` if recovery takes longer"
+    return f"no final read{subject} succeeded, so a lost write would go unnoticed: see the server logs{advice}"
 
 
 def requires_final_reads(run: RunMetrics) -> bool:
@@ -43,6 +50,10 @@ def format_keys(keys: Sequence[Value]) -> str:
     noun = "key" if len(keys) == 1 else "keys"
     more = f" and {len(keys) - MAX_LISTED_KEYS:,} more" if len(keys) > MAX_LISTED_KEYS else ""
     return f"{noun} {', '.join(map(str, keys[:MAX_LISTED_KEYS]))}{more}"
+
+
+def _final_reads(run: RunMetrics) -> list[Operation]:
+    return [op for op in run.final_operations if not is_write(op)]
 
 
 def _keys_with_failed_reads(run: RunMetrics, final_reads: Sequence[Operation]) -> list[Value]:

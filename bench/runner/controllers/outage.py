@@ -17,7 +17,7 @@ the later stages more, and the current one less.
 Other faults can be triggered by an outage's start, its failover or the server's return (outage_triggers.py).
 """
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from typing import Final, Literal
 
@@ -156,6 +156,9 @@ class OutageController:
         if self.current is not None and self.is_server_away and self._test.open_ended:
             return max(self.current.stage.end, now) + self._test.time
         return max(self._end, self._extended_end)
+
+    def extend(self, duration: int) -> None:
+        self._end += duration
 
     def on_outage_due(self, fault: Fault, now: int) -> None:
         """Start an outage's calm stage. In real time, servers get time to recover from the previous outage."""
@@ -322,13 +325,21 @@ class OutageController:
 
 
 class OutageRequests:
-    """The requests of a generator, spread over the stages of the outages, until the fault phase is over."""
+    """The requests of a generator, spread over the stages of the outages, until the fault phase is over.
 
-    def __init__(self, outages: OutageController, generator: Generator) -> None:
+    `extension` returns the nanoseconds by which that phase has been extended so far.
+    """
+
+    def __init__(self, outages: OutageController, generator: Generator, extension: Callable[[], int]) -> None:
+        self._extension = extension
+        self._granted = 0
         self._outages = outages
         self._generator = generator
 
     def next(self, context: Context) -> Step:
+        if extra := self._extension() - self._granted:
+            self._outages.extend(extra)
+            self._granted += extra
         end = self._outages.deadline(context.now)
         if context.now >= end:
             return DONE

@@ -2,9 +2,10 @@
 
 For example, after a pause from 2 s to 5 s, a fault scheduled at 4 s starts at 7 s on the runtime's clock.
 
-The clock pauses for two reasons:
+The clock pauses for three reasons:
 
 - An outage is in progress: a fault that waits for a failover, so its length is not known in advance (outage.py).
+- The servers are starting slowly (startup/startup_wait.py).
 - In real time, `FaultPacer` finds that clients were served too little. At `limit`, the caller ends all faults and calls
   `wait_for_service`. The clock resumes once `succeeded` has reported enough service.
 """
@@ -13,6 +14,7 @@ from typing import Final
 
 from splitbrain.nemesis.pacing import FaultPacer
 
+from ..startup.startup_wait import StartupWait
 from .outage import OutageController
 
 NEVER: Final = 1 << 200
@@ -22,12 +24,13 @@ NEVER: Final = 1 << 200
 class PlanClock:
     """Converts between schedule time and runtime time. `now` is always on the runtime's clock, in nanoseconds.
 
-    `waited` is the total time spent waiting for clients to be served again. Without a `pacer`, it stays 0.
+    `waited` is the total time spent waiting for clients to be served again.
     """
 
-    __slots__ = ("_delay", "_now", "_outages", "_pacer", "_started_at", "waited")
+    __slots__ = ("_delay", "_now", "_outages", "_pacer", "_started_at", "_startup", "waited")
 
-    def __init__(self, outages: OutageController, pacer: FaultPacer | None) -> None:
+    def __init__(self, outages: OutageController, pacer: FaultPacer | None, startup: StartupWait | None = None) -> None:
+        self._startup = startup
         self.waited = 0
         self._outages = outages
         self._pacer = pacer
@@ -39,7 +42,7 @@ class PlanClock:
         self._now = self._delay = self._started_at = now
         self.waited = 0
         if self._pacer is not None:
-            self._pacer.begin(self._time_without_outages)
+            self._pacer.begin(self._pacer_time)
 
     def advance(self, now: int) -> None:
         """Advance to `now`. While the clock is paused, the elapsed time delays the schedule."""
@@ -63,8 +66,9 @@ class PlanClock:
 
     @property
     def is_paused(self) -> bool:
-        """Whether the clock is paused, for an outage or until clients are served."""
-        return self._outages.current is not None or self.waits_for_service
+        """Whether the clock is paused, for an outage, for a slow start, or until clients are served."""
+        is_starting = self._startup is not None and self._startup.since is not None
+        return self._outages.current is not None or is_starting or self.waits_for_service
 
     @property
     def waits_for_service(self) -> bool:
@@ -74,7 +78,7 @@ class PlanClock:
     @property
     def limit(self) -> int:
         """When the active faults have to end if no operation succeeds before, or NEVER."""
-        return NEVER if self._pacer is None or self.is_paused else self._pacer.deadline + self._outages.total_duration
+        return NEVER if self._pacer is None or self.is_paused else self._pacer.deadline + self._exempt_time
 
     def expect_recovery(self, recovery: int) -> None:
         """Leave time for a system that may take this long to serve again."""
@@ -84,19 +88,23 @@ class PlanClock:
     def wait_for_service(self) -> None:
         """Pause until clients are served. Called when `limit` is reached and all faults are ended."""
         if self._pacer is not None:
-            self._pacer.end(self._time_without_outages)
+            self._pacer.end(self._pacer_time)
 
     def succeeded(self, upcoming: int | None) -> None:
         """Record a successful operation. `upcoming` is the schedule time of the next fault, if there is one."""
         if self._pacer is None or self._outages.is_server_away:
             return
         was_waiting = self._pacer.waiting
-        self._pacer.record_success(self._time_without_outages)
+        self._pacer.record_success(self._pacer_time)
         if was_waiting and not self._pacer.waiting and upcoming is not None:
             # The wait is over. Make up for lost time by jumping to the next fault, but never ahead of its time.
             self._delay -= max(0, min(self._delay - self._started_at, upcoming - self.time))
 
     @property
-    def _time_without_outages(self) -> int:
-        """The pacer's time. Clients need not be served while an outage waits for a failover."""
-        return self._now - self._outages.total_duration
+    def _pacer_time(self) -> int:
+        return self._now - self._exempt_time
+
+    @property
+    def _exempt_time(self) -> int:
+        """Clients need not be served while an outage waits for a failover, or the run waits for a start."""
+        return self._outages.total_duration + (0 if self._startup is None else self._startup.total)

@@ -1,12 +1,14 @@
-"""Retries the final reads of a system that promises to recover. checking/runs/unread_keys.py checks the result."""
+"""Retries the final reads of a system that promises to recover. A read that fails for the whole bound is *missed*."""
 
 from collections import Counter, deque
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from typing import Final
 
-from splitbrain.histories.event import Invocation
+from splitbrain.histories.event import Completion, Invocation
 from splitbrain.histories.operation import Value
+from splitbrain.reports.formatting.normalize import normalize_message
+from splitbrain.support.units import SECOND
 
 from ...checking.runs.writes import is_reading_transaction
 from ...definition.generators import DONE, Context, Done, Each, Generator, Request, Step, Update, Wait
@@ -22,11 +24,21 @@ class FinalReads:
     Retries come in rounds with growing pauses, because one shard may recover long after the others. A round sends each
     failed read once, one at a time in case they conflicted. A read moves from client to client, because a client's
     server may be permanently down. If the run `has_failed` already, there is only one round.
+
+    `missed` is the first read that still failed a whole bound after its first failure. Only the attempts count for
+    which `must_succeed(request, thread)` holds.
     """
 
     def __init__(
-        self, requests: Generator, is_read: Callable[[Invocation], bool], bound: int, has_failed: Callable[[], bool]
+        self,
+        requests: Generator,
+        is_read: Callable[[Invocation], bool],
+        bound: int,
+        has_failed: Callable[[], bool],
+        must_succeed: Callable[[Request, int], bool],
     ) -> None:
+        self.missed: MissedRead | None = None
+        self._must_succeed = must_succeed
         self._requests = requests
         self._is_read = is_read
         self._bound = bound
@@ -64,6 +76,16 @@ class FinalReads:
         attempts.failures_by_thread[update.thread] += 1
         self._failures_by_thread[update.thread] += 1
         self._next_round.append(attempts)
+        if self._must_succeed(attempts.request, update.thread):
+            self._count_failure(attempts, op, update.completion)
+
+    def _count_failure(self, attempts: "_Attempts", op: Invocation, completion: Completion) -> None:
+        if attempts.first_failure is None:
+            attempts.first_failure = op.time, completion.time
+        invoked_at, failed_at = attempts.first_failure
+        if completion.time - failed_at >= self._bound and self.missed is None:
+            rejection = completion.error if completion.outcome == "fail" else None
+            self.missed = MissedRead(op, invoked_at, f": {rejection}" if rejection else "")
 
     def _retry(self, context: Context) -> Step:
         now = context.now
@@ -73,19 +95,28 @@ class FinalReads:
         elapsed = now - self._retrying_since
         if not self._this_round and not self._has_failed():
             self._start_round(now + retry_pause(elapsed, self._bound - elapsed))
-        if not self._this_round or elapsed > self._bound:
+        if elapsed > self._bound:  # Only the reads remain that may yet be missed.
+            self._this_round = deque(each for each in self._this_round if self._may_be_missed(each, context))
+        if not self._this_round or self.missed:
             return DONE
         if now < self._paused_until:
             return Wait(self._paused_until)
         attempts = self._this_round.popleft()
-        thread = attempts.request.thread
-        if thread is None:
-            thread = min(
-                context.free,
-                key=lambda candidate: (attempts.failures_by_thread[candidate], self._failures_by_thread[candidate]),
-            )
+        thread = self._thread_for(attempts, context)
         self._open[thread] = attempts
         return replace(attempts.request, thread=thread)
+
+    def _thread_for(self, attempts: "_Attempts", context: Context) -> int:
+        """Choose the client that has failed least, among those that must succeed if there are any."""
+
+        def rank(thread: int) -> tuple[bool, int, int]:
+            is_excused = not self._must_succeed(attempts.request, thread)
+            return is_excused, attempts.failures_by_thread[thread], self._failures_by_thread[thread]
+
+        return min(context.free, key=rank) if attempts.request.thread is None else attempts.request.thread
+
+    def _may_be_missed(self, attempts: "_Attempts", context: Context) -> bool:
+        return self._must_succeed(attempts.request, self._thread_for(attempts, context))
 
     def _start_round(self, start: int) -> None:
         self._this_round.extend(filter(self._needs_retry, self._next_round))
@@ -100,6 +131,25 @@ class FinalReads:
         return isinstance(self._requests, Each) and attempts.key not in self._read_keys
 
 
+@dataclass(frozen=True)
+class MissedRead:
+    """`op` is the last attempt, and `since` the time of the first. `rejection` is its error as a suffix, or ""."""
+
+    op: Invocation
+    since: int
+    rejection: str
+
+    @property
+    def reason(self) -> str:
+        """As for a missed probe."""
+        return self.op.f + normalize_message(self.rejection)
+
+    def describe(self, bound: int) -> str:
+        key = "" if self.op.key is None else f" on key {self.op.key}"
+        server = f" at {self.op.input}" if self.op.key is None and isinstance(self.op.input, str) else ""
+        return f"no final {self.op.f}{key}{server} succeeded within {bound / SECOND:g} s{self.rejection}"
+
+
 @dataclass
 class _Attempts:
     """A final request and its failures so far. `key` is its key as the history records it."""
@@ -107,3 +157,5 @@ class _Attempts:
     request: Request
     key: Value = None
     failures_by_thread: Counter[int] = field(default_factory=Counter)
+    first_failure: tuple[int, int] | None = None
+    """The invocation and completion times of the first failed attempt that had to succeed."""

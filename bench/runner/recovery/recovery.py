@@ -5,7 +5,7 @@ For example, a replicated register promises to recover within 10 s. `Recovery.ph
     probes   Each client retries each type of operation (a *probe*), and must succeed within 10 s.
     away     The plan may have further faults (*absences*). For example, n1 is down until some client has
              passed the probes (`until_served`), which shows that the other servers have recovered too.
-    final    The workload's final requests, such as a read of each key.
+    final    The workload's final requests, such as a read of each key. A failed read must succeed within 10 s.
     writes   Each key that has not accepted a write since the last fault must accept one within 10 s.
 
 `Recovery.liveness` then gives the verdict. A client whose assigned server is gone is *stranded*, and need not succeed.
@@ -16,6 +16,7 @@ earlier releases.
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from functools import partial
 from statistics import median_low
 from typing import Final
@@ -29,7 +30,13 @@ from splitbrain.reports.model.record import Liveness
 from splitbrain.support.lists import listed
 from splitbrain.support.units import SECOND
 from splitbrain.systems.system import System
-from splitbrain.systems.traits import expects_patient_clients, has_verified_declaration, replaces_clients
+from splitbrain.systems.traits import (
+    expects_patient_clients,
+    has_verified_declaration,
+    may_drop_requests,
+    replaces_clients,
+    servers_per_client,
+)
 
 from ...checking.runs.unread_keys import format_keys
 from ...definition.catalogue import TESTS
@@ -85,6 +92,8 @@ class Recovery:
         self._program_durations: dict[str, list[int]] = {}
         """How long the test programs of an application have taken."""
         self._test = test
+        if self.promised is not None:  # Each of a client's servers gets probes.
+            calls = replace(calls, probes=calls.probes * servers_per_client(system, test.servers, test.clients))
         self._calls = calls
         self._units = units
         self._extended_timeouts = extended_timeouts
@@ -92,7 +101,8 @@ class Recovery:
         self._is_stranded = partial(is_stranded, test, system)
         # Clients of external programs (`foreign`) hold connections, so a new client may succeed where one hangs.
         has_sessions = system.processes is not None or system.fault_model.foreign
-        self._attempt_timeout = attempt_timeout(test, self.bound) if has_sessions else None
+        self._drops_requests = may_drop_requests(system) and self.promised is not None
+        self._attempt_timeout = attempt_timeout(test, self.bound) if has_sessions or self._drops_requests else None
         # `sockets` and `traced` mean simulated asyncio services and simulated external programs.
         self._backs_off = test.rules.probes_back_off and (system.fault_model.sockets or system.fault_model.traced)
         self._stops_when_stuck = (
@@ -104,6 +114,7 @@ class Recovery:
         self._slow = _only_final(calls) if test.requests else set()
         self._key_reads = key_reads if test.rules.reads_every_key and not test.requests else ()
         self._keyed: KeyedProbes | None = None
+        self._final_reads: FinalReads | None = None
         self._final_writes: FinalWrites | None = None
         if test.rules.probes_every_key and self.promised is not None and not test.requests:
             self._keyed = KeyedProbes(workload, calls, test.keys)
@@ -166,9 +177,17 @@ class Recovery:
         final = Each(calls.final) if isinstance(calls.final, tuple) else calls.final
         timeout = max(self._test.timeout, self.bound)
         if self._test.rules.reads_every_key and self.promised is not None:
-            final = FinalReads(final, is_read, timeout, has_failed=lambda: self.first_failure() is not None)
+            final = self._final_reads = FinalReads(
+                final,
+                is_read,
+                timeout,
+                has_failed=lambda: self.first_failure() is not None,
+                must_succeed=self._must_succeed if self._test.rules.requires_recovery else lambda *_: False,
+            )
         elif self._test.rules.repeats_final_reads:
             final = FinalRequests(final, is_read, timeout)
+        if self._drops_requests:
+            timeout = self._test.timeout  # A longer wait would only delay the retry.
         phases = [
             Phase(PhaseName.PROBES, probes, probes.deadline),
             *absence_phases,
@@ -183,6 +202,12 @@ class Recovery:
     def plan_final_writes(self) -> bool:
         """Prepare the `writes` phase, and return whether it has any requests."""
         return self._final_writes is not None and self._final_writes.plan()
+
+    @property
+    def remaining_clients(self) -> tuple[int, ...]:
+        """The threads that must be served, because their own server has not failed permanently."""
+        failed = self._failed_servers()
+        return tuple(thread for thread in self._threads if not self._is_stranded(thread, failed))
 
     @property
     def is_stuck(self) -> bool:
@@ -232,6 +257,10 @@ class Recovery:
             sentence = failed.describe_failure(self._units[failed.fault.unit].nodes)
             since = failed.probes.since
             reason = f"{failed.probes.reason} after {failed.fault.family}"
+        elif read := self._final_reads and self._final_reads.missed:
+            sentence = read.describe(self.bound)
+            since = read.since
+            reason = read.reason
         elif writes := self._missed_final_write():
             (sentence,) = writes.missed
             since = writes.since
@@ -296,6 +325,11 @@ class Recovery:
         return AnyClientProbes(
             list(writes.values()), first_thread, self.bound, timeout, keys=list(writes), backs_off=self._backs_off
         )
+
+    def _must_succeed(self, request: Request, thread: int) -> bool:
+        """Whether a final read does not depend on a server that has failed permanently. Its input may name one."""
+        failed = self._failed_servers()
+        return request.input not in failed and not self._is_stranded(thread, failed)
 
     def _missed_final_write(self) -> AnyClientProbes | None:
         if self._final_writes is None or not self._final_writes.probes.missed:

@@ -504,6 +504,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             self._crashes.has_crashed = True
         self._clients = [self._new_client(name) for name in self._contacts]
         self._backend.begin(self._injector)
+        self.first_start = self._clock.now
         self._clock.origin += self._clock.now
         if self._restarts:
             self._keep_restarting()

@@ -19,10 +19,34 @@ class Client:
 
     def __init__(self, name: str, servers: Sequence[str], send_request: Callable[["Client", Invocation], None]) -> None:
         self.name = name
-        self.servers = cycle(servers)
+        self._servers = cycle(servers)
         self._send_request = send_request
         self.pending: tuple[int, Invocation] | None = None
         """The message ID and operation of the pending request."""
+        self._is_persistent = False
+        self._alternatives: Sequence[str] = ()
+        self._retry_at: str | None = None
+        """The node that gets a persistent client's next request, because the last one did not succeed."""
+
+    def persist(self, alternatives: Sequence[str]) -> None:
+        """From now on, stay with a node until it serves a request, so that other nodes cannot hide a silent one.
+
+        A node that rejects a request may only lack the leadership. The client then tries the `alternatives` in turn.
+        """
+        self._is_persistent = True
+        self._alternatives = alternatives
+
+    def next_server(self) -> str:
+        server = self._retry_at or next(self._servers)
+        self._retry_at = server if self._is_persistent else None
+        return server
+
+    def record_reply(self, is_success: bool) -> None:
+        if is_success:
+            self._retry_at = None
+        elif self._retry_at in self._alternatives:
+            following = self._alternatives.index(self._retry_at) + 1
+            self._retry_at = self._alternatives[following % len(self._alternatives)]
 
     def invoke(self, op: Invocation) -> None:
         self._send_request(self, op)
@@ -82,6 +106,7 @@ class ResponseTracker:
         client.pending = None
         self.servers[op.operation] = src
         completed, problem, warning = parse_reply(self._workload, op, body)
+        client.record_reply(is_success=completed.outcome == "ok")
         events: list[RuntimeEvent] = [completed]
         if problem and (src, op.f) not in self._problems:
             self._problems.add((src, op.f))

@@ -11,6 +11,7 @@ import msgspec
 
 from splitbrain.errors import UsageError
 from splitbrain.nemesis.cluster.primitives import Primitive
+from splitbrain.systems.maelstrom import with_liveness
 from splitbrain.systems.system import System
 
 from ...definition.test import Test
@@ -41,6 +42,7 @@ def _adapt_system(system: System, test: Test) -> System:
         raise UsageError(f"{system.name} consists of external programs: use --mode real or simulated")
     if test.network != "loopback":
         raise UsageError(f"{system.name} has its own network: remove --network {test.network}")
+    system = with_liveness(system, test.options)
     if test.workload in LEADERLESS:
         return replace(system, fault_model=replace(system.fault_model, failover=0))
     return system

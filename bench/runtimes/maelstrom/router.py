@@ -228,7 +228,7 @@ class Router:
         self.injector.fire("invoke", op.f, client)
         # A final read names its node in its input. Other requests rotate through the client's nodes.
         names_node = isinstance(op.input, str) and op.input in self._nodes
-        self.send(client.name, str(op.input) if names_node else next(client.servers), body)
+        self.send(client.name, str(op.input) if names_node else client.next_server(), body)
 
     def _handle_client_reply(self, client: Client, src: str, body: Body) -> None:
         completion = self._responses.handle_reply(client, src, body, self.now)

@@ -159,6 +159,11 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
         self._flag_unused_partitions()
         super()._heal()
         self._healing = True
+        model = self._config.system.fault_model
+        if model.liveness is not None:
+            has_leader = model.failover != 0
+            for client in self._router.clients.values():
+                client.persist(alternatives=self._names if has_leader else ())
 
     def advance(self, until: int | None) -> list[RuntimeEvent]:
         """Run until there are events to report, or until the time `until` (nanoseconds), and return those events.

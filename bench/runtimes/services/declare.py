@@ -7,13 +7,13 @@ from functools import partial
 from importlib.util import find_spec
 from inspect import iscoroutinefunction
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Any, Concatenate
+from typing import TYPE_CHECKING, Any, Concatenate, Final
 
 from splitbrain.errors import UsageError
 from splitbrain.support.units import Duration
 from splitbrain.systems.external.declare import MINORITY
 from splitbrain.systems.knobs import Knob, require_knobs, takes_keyword
-from splitbrain.systems.system import Deployment, FaultModel, System, Tolerance
+from splitbrain.systems.system import DEFAULT_LIVENESS_NS, Deployment, FaultModel, System, Tolerance
 
 from ..capabilities import USE_LINUX_ADVICE
 from .import_path import import_path_of
@@ -26,6 +26,13 @@ if TYPE_CHECKING:
 Main = Callable[Concatenate[str, int, tuple[str, ...], str, ...], Coroutine[Any, Any, object] | None]
 """`main(name, port, peers, directory)`: runs a server, and does not return. If it is no coroutine it calls
 `asyncio.run`."""
+
+
+class _Default(int):
+    """A default that differs from an equal argument, because runs of earlier releases had none."""
+
+
+DEFAULT_LIVENESS: Final = _Default(DEFAULT_LIVENESS_NS)
 
 
 def service(
@@ -41,7 +48,7 @@ def service(
     packages: str | tuple[str, ...] = (),
     summary: str = "",
     note: str = "the service declares no further guarantees",
-    liveness: Duration | None = None,
+    liveness: Duration | None = DEFAULT_LIVENESS,
     failover: Duration | None = None,
     retries: bool = False,
     leads: Callable[[], object] | None = None,
@@ -115,7 +122,7 @@ def service(
         deploy=partial(_deploy, declared),
         fault_model=FaultModel(
             {"server": tolerance},
-            liveness=liveness,  # type: ignore[arg-type]
+            liveness=int(liveness) if isinstance(liveness, _Default) else liveness,  # type: ignore[arg-type]
             note=note,
             fifo=True,  # As with TCP, links keep the order, and a partition holds data instead of dropping it.
             reliable=True,
@@ -128,6 +135,7 @@ def service(
         servers=servers,
         defaults=defaults,
         knobs=knobs,
+        _has_default_liveness=isinstance(liveness, _Default),
     )
     return replace(simulated, processes=as_processes(simulated, declared))  # `processes` is the variant for real mode.
 

@@ -59,6 +59,8 @@ def has_tested_little(result: RunResult) -> bool:
         return False
     if not permits_pass(result.record):  # A run with other faults could pass, and hide the problem.
         return False
+    if result.record.tested and result.record.tested.unrecovered:
+        return False
     after_faults = [op for op in result.history.operations if op.invoked >= healed_at]
     # Recovered: each operation type that was tried after the faults had an attempt without an error.
     return {op.f for op in after_faults} == {op.f for op in after_faults if op.outcome == "ok" or not op.error}

@@ -1,6 +1,7 @@
 """Comparing versions: the counts, the statistics, and the choice of programs."""
 
 import sys
+from types import SimpleNamespace
 
 import pytest
 
@@ -26,7 +27,8 @@ def test_more_versions_need_more_evidence() -> None:
 def test_an_inconclusive_run_does_not_count_as_a_pass() -> None:
     tally = VersionTally("3.5.1")
     for grade, found_by in (("invalid", ["watch"]), ("valid", []), ("vacuous", []), ("crashed", ["crash"])):
-        tally.add(grade, found_by, ["watch"], None)
+        result = SimpleNamespace(grade=grade, found_by=found_by, record=None, directory=None)
+        tally.add(result, ["watch"], is_passed=grade == "valid")
     assert str(tally) == "3.5.1: 1 of 2 runs (not counted: 1 inconclusive, 1 failed another check (crash))"
 
 

@@ -10,7 +10,6 @@ from splitbrain.bench.campaign.execution.job import Job, row_without_result, run
 from splitbrain.bench.campaign.execution.plan import CampaignPlan
 from splitbrain.bench.campaign.execution.search_jobs import SearchJobs
 from splitbrain.bench.campaign.grouping.failure_groups import failure_groups_of
-from splitbrain.bench.campaign.grouping.inconclusive import inconclusive_reason_of
 from splitbrain.bench.campaign.grouping.tally import Tally
 from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.search.churn.planning import with_churn_plan
@@ -138,7 +137,7 @@ def test_only_a_configured_workload_needs_its_own_conclusive_run(configurations,
     for number in range(0, 40, 2):
         tally.add(replace(row_without_result(Job(number=number, test=Test("paxos")), "valid", ""), cause=""))
     tally.add(row_without_result(Job(number=41, test=Test("paxos", workload="kv")), "vacuous", "too few operations"))
-    assert bool(inconclusive_reason_of(tally)) == objects
+    assert bool(tally.result("campaign").reason) == objects
 
 
 @pytest.mark.slow

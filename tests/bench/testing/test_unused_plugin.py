@@ -133,7 +133,6 @@ def test_annotations_are_not_evaluated():
     assert all(isinstance(each, str) for each in pytest_plugin.pytest_terminal_summary.__annotations__.values())
 
 
-@pytest.mark.xfail(strict=True, reason="the hooks that count skipped seeds still use wrapper=True")
 def test_hook_wrappers_have_the_old_style():
     """pluggy 1.0, which Debian 12 has, rejects `wrapper=True` when the module is imported."""
     tree = ast.parse(Path(pytest_plugin.__file__).read_text())

@@ -59,6 +59,8 @@ RUNS = {
     "early-heal": test(
         "rejecting:system", 9, options={"flaw": "forgets"}, heal_on_violation=True, clients=1, keys=1, operations=60
     ),
+    "unbounded": test("late:system", 10, clients=1, operations=3),
+    "late-start": test("late:starting", 10, clients=1, operations=10),
     "udp": test("servers:plain", 6, options={"behavior": "udp"}),
     "queue": test("servers:plain", 8, workload="queue"),
     "set": test("servers:plain", 4, workload="g_set", servers=2, clients=3),

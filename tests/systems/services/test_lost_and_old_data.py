@@ -52,11 +52,11 @@ def test_old_messages_repeat_datagrams_and_never_the_data_of_a_connection(tmp_pa
     assert lines == [str(number) for number in range(len(lines))] != []
 
 
-def test_without_a_promise_every_second_client_waits_longer_and_then_gives_up():
+def test_without_retries_every_second_client_waits_longer_and_then_gives_up():
     result = run_service([Fault(family="patient-clients", at=0, lasts="9s", timeout="5s")])
     waits = {each.node: each.completed - each.invoked for each in result.history.operations[:2]}
     assert waits == {"c0": 5 * SECOND, "c1": 2 * SECOND}
-    assert result.record.grade == "vacuous"
+    assert not result.record.liveness.reason.startswith("pending")
 
 
 def test_a_service_that_promises_retries_must_respond_to_patient_clients():

@@ -63,8 +63,12 @@ def test_no_operation_comes_before_the_service_is_ready(name: str, world: str) -
     assert {each.outcome for each in result.history.operations} == {"ok"}
 
 
-def test_a_service_that_initially_refuses_requests_gets_a_hint_about_ready() -> None:
-    record = run_service("hasty", operations=10).record
+def test_a_service_that_initially_refuses_requests_is_waited_for() -> None:
+    assert run_service("hasty", operations=10).grade == "valid"
+
+
+def test_a_run_that_cannot_wait_for_a_service_gets_a_hint_about_ready() -> None:
+    record = run_service("hasty", operations=10, planner=10).record
     assert (record.grade, record.reason_code) == ("vacuous", "no-write-before-recovery")
     assert "`ready`" in record.sentence
 

@@ -8,7 +8,6 @@ from msgspec.structs import replace
 
 from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.bench.campaign.grouping.failure_groups import failure_groups_of
-from splitbrain.bench.campaign.grouping.inconclusive import inconclusive_reason_of
 from splitbrain.bench.campaign.grouping.signature import FailureSignature
 from splitbrain.bench.campaign.grouping.tally import Tally
 from splitbrain.bench.campaign.output.terminal import table, totals
@@ -148,7 +147,7 @@ def test_a_run_with_a_reason_code_matches_known_patterns_and_campaigns_without_c
 def test_unclear_responses_are_named_as_the_reason_for_no_verdict() -> None:
     tally = Tally()
     tally.add(replace(row(0, "unknown"), doubts=("unclear-response",)))
-    assert inconclusive_reason_of(tally) == "no verdict in 1 run of raft: some responses need a declaration"
+    assert tally.result("campaign").reason == "no verdict in 1 run of raft: some responses need a declaration"
 
 
 def test_a_list_of_servers_has_its_former_wording():

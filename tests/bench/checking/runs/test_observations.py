@@ -190,7 +190,7 @@ def test_a_program_that_fails_only_at_first_is_unconfirmed(workload, first_error
     ]
     summary = RunnerSummary(operations=2, ended_at=5, units=(), healed_at=5, findings=(), liveness=SERVED)
     finished = FinishedRun(History.from_events(events), summary, [], RuntimeRecord(effects=()))
-    run = SimpleNamespace(test=SimpleNamespace(workload=workload), finished=finished)
+    run = SimpleNamespace(test=Test("raft", workload=workload), finished=finished, has_fixed_requests=False)
     decision = decide(observed_failures(run, [VALID], ()))
     assert (decision.code or decision.grade) == expected
 

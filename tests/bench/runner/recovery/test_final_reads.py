@@ -114,10 +114,10 @@ def test_a_key_that_stays_unavailable_violates_liveness() -> None:
         assert "key z" in record.sentence
 
 
-def test_a_key_that_stays_unreadable_is_named_after_the_liveness_bound() -> None:
+def test_a_key_that_stays_unreadable_for_the_bound_violates_liveness() -> None:
     for record in records("never_recovers", workload=f"{__name__}:without_probes"):
-        assert (record.grade, record.reason_code) == ("vacuous", "unread-keys")
-        assert "no final read of key z succeeded" in record.sentence
+        assert (record.grade, record.liveness.is_violated) == ("invalid", True)
+        assert "no final read on key z succeeded within 5 s" in record.sentence
         assert 5 * SECOND <= record.ended_at - record.healed_at < 6 * SECOND
 
 

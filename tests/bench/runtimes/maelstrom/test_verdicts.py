@@ -151,7 +151,7 @@ def test_generated_values_start_at_zero(workload: str, f: str) -> None:
 def test_every_node_is_asked(clients: int, nodes: int) -> None:
     names = [f"n{number}" for number in range(nodes)]
     asked = {
-        next(client.servers) for client in clients_of(clients, names, lambda client, op: None) for _ in range(nodes)
+        client.next_server() for client in clients_of(clients, names, lambda client, op: None) for _ in range(nodes)
     }
     assert asked == set(names)
 

@@ -1,0 +1,149 @@
+"""Suspends the fault phase while the servers start, so that a slow start uses up neither operations nor faults.
+
+For example, a single server needs 3 s to start, and the run has 200 operations for 6 s. Two kills would leave it no
+time to serve. Instead, soon after each restart, the fault schedule pauses, and clients send only a few extra requests.
+The run continues at their first success. Faults that are active meanwhile end as planned.
+
+A fault during a short restart is a good test, so the run waits only after some time without a success:
+
+    after                                                      it waits
+    the first start, or the restart of most of a slow system   almost at once
+    any other restart                                          after `patience` without faults
+
+A system is *slow* if one of its starts has taken longer than that `patience`.
+"""
+
+from typing import Final
+
+from splitbrain.nemesis.family import BLOCKING, KILLS, PERMANENT
+from splitbrain.nemesis.fault import Unit
+from splitbrain.support.units import MILLISECOND, SECOND
+
+from ...definition.generators import Context, Generator, Request, Step, Update, Wait
+
+OUTAGE_CAUSES: Final = frozenset(BLOCKING).difference(PERMANENT)
+"""The fault types that can explain a time without service. Below, "without faults" ignores the others."""
+MIN_PATIENCE_NS: Final = 500 * MILLISECOND
+PATIENCE_SHARE: Final = 1 / 6
+BRIEF_PATIENCE_SHARE: Final = 1 / 50
+"""The two delays before a wait, as shares of the fault phase."""
+MIN_PAUSE_NS: Final = 50 * MILLISECOND
+MAX_PAUSE_NS: Final = SECOND
+"""The range of the pause between two requests of a wait."""
+
+
+class StartupWait:
+    """Decides when the run waits for its servers. Times are nanoseconds on the runtime's clock.
+
+    Args:
+        length: The planned length of the fault phase.
+        failover: The declared failover time, or 0. An election of that length is no slow start.
+        limit: The longest wait. A system that exceeds it may be stuck, so the run then continues and never waits again.
+    """
+
+    def __init__(self, servers: int, length: int, failover: int, limit: int) -> None:
+        self.total = 0
+        """The duration of all waits so far."""
+        self.since: int | None = None
+        """When the current wait began."""
+        self._servers = servers
+        self._patience = max(MIN_PATIENCE_NS, int(length * PATIENCE_SHARE), 2 * failover)
+        self._brief_patience = int(length * BRIEF_PATIENCE_SHARE)
+        self._limit = limit
+        self._now = 0
+        self._active: dict[int, Unit] = {}
+        self._is_over = False
+        self._is_slow = False
+        self._has_served = False
+        # These describe the start that no success has followed yet.
+        self._started_at: int | None = 0
+        self._restarted: set[str] = set()
+        self._time_without_faults = 0
+
+    def begin(self, now: int, first_start: int) -> None:
+        """Begin to watch a system whose servers needed `first_start` to become ready."""
+        self._now = self._started_at = now
+        self._time_without_faults = first_start
+
+    def advance(self, now: int) -> None:
+        elapsed = now - self._now
+        self._now = now
+        if self._started_at is not None and not self._active:
+            self._time_without_faults += elapsed
+        if self.since is not None:
+            self.total += elapsed
+
+    def decide(self) -> None:
+        """Begin a wait, or give it up, if that is due. It is called only during the fault phase."""
+        due = self.wake
+        if due is None or self._now < due:
+            return
+        if self.since is None:
+            self.since = self._now
+        else:
+            self.end()
+
+    @property
+    def wake(self) -> int | None:
+        """When to call `decide`, unless a fault or a success comes first."""
+        if self._is_over or self._started_at is None:
+            return None
+        if self.since is not None:
+            return self.since + self._limit
+        has_restarted_most = 2 * len(self._restarted) >= self._servers
+        if not self._has_served or (self._is_slow and has_restarted_most):
+            return self._started_at + self._brief_patience
+        return None if self._active else self._now + max(0, self._patience - self._time_without_faults)
+
+    def fault_began(self, unit: Unit) -> None:
+        if unit.fault.family in OUTAGE_CAUSES:
+            self._active[unit.fault.unit] = unit
+
+    def fault_ended(self, fault_id: int) -> None:
+        """The end of a kill restarts its servers. A second call for one fault does nothing."""
+        unit = self._active.pop(fault_id, None)
+        if unit is None or unit.fault.family not in KILLS or not unit.nodes:
+            return
+        self._restarted.update(unit.nodes)
+        if self._started_at is None:
+            self._started_at = self._now
+
+    def succeeded(self) -> None:
+        self._is_slow |= self._time_without_faults >= self._patience
+        self._has_served = True
+        self.since = self._started_at = None
+        self._restarted.clear()
+        self._time_without_faults = 0
+
+    def end(self) -> None:
+        self._is_over = True
+        self.since = None
+
+
+class StartupRequests:
+    """The `paced` requests of the fault phase. A wait takes a few from their `source` instead, outside all limits."""
+
+    def __init__(self, wait: StartupWait, paced: Generator, source: Generator) -> None:
+        self._wait = wait
+        self._paced = paced
+        self._source = source
+        self._next_at = 0
+        self._last_asked = paced
+        self._generator_of: dict[int, Generator] = {}
+        """The generator of each thread's latest operation."""
+
+    def next(self, context: Context) -> Step:
+        since = self._wait.since
+        if since is not None and context.now < self._next_at:
+            return Wait(self._next_at)
+        self._last_asked = self._paced if since is None else self._source
+        step = self._last_asked.next(context)
+        if since is not None and isinstance(step, Request):
+            pause = (context.now - since) // 4
+            self._next_at = context.now + min(MAX_PAUSE_NS, max(MIN_PAUSE_NS, pause))
+        return step
+
+    def update(self, update: Update) -> None:
+        if update.completion is None:
+            self._generator_of[update.thread] = self._last_asked
+        self._generator_of[update.thread].update(update)
