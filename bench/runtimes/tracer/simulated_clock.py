@@ -100,7 +100,7 @@ class _Task:
         self.has_finished = False
         self._is_cancelled = False
         self._resumed: SimpleQueue[None] = SimpleQueue()
-        self._yielded: SimpleQueue[Exception | None] = SimpleQueue()
+        self._yielded: SimpleQueue[BaseException | None] = SimpleQueue()
         self.thread = threading.Thread(target=self._run, args=(function,), daemon=True)
         self.thread.start()
 
@@ -133,9 +133,7 @@ class _Task:
         try:
             self._await_turn()
             function()
-        except SystemExit:
-            pass
-        except Exception as error:
+        except BaseException as error:  # After `cancel`, nobody resumes the thread, so its SystemExit is never raised.
             failure = error
         finally:
             self.has_finished = True
