@@ -21,7 +21,7 @@ from splitbrain.checkers.models.operation_names import parse_names
 from splitbrain.errors import ContractError, HistoryError, RunDirectoryError, SplitbrainError, UsageError
 from splitbrain.histories.field_mapping import require_effect
 from splitbrain.histories.initial import parse as parse_initial
-from splitbrain.reports.formatting.text import printable, printable_json
+from splitbrain.reports.formatting.text import printable
 from splitbrain.support.garbage_collection import rare_collections
 from splitbrain.support.interrupts import INTERRUPTS
 from splitbrain.support.memory_limit import OUT_OF_MEMORY, memory_reserve
@@ -30,8 +30,10 @@ from splitbrain.support.threads import native_threads
 
 from ..checking.files.check_history import CheckOptions, CheckResult, check_history
 from ..checking.files.checker_choice import level_named, model_named
-from ..exit_codes import BAD_INPUT, NOT_A_PASS, exit_code_for, worst
+from ..exit_codes import BAD_INPUT, INVALID, NOT_A_PASS, exit_code_for, worst
 from .check_output import choices, details, field_mapping_lines, headline, to_json, write_report
+from .command_state import current_state
+from .commands import preserve_failure_exit
 from .histories import (
     checked_separately_warning,
     have_one_client_each,
@@ -92,6 +94,7 @@ def check_paths(
         raise UsageError(f"--report {report} would overwrite the history: choose a different file")
 
     # 3. Check each history. Collect the options, such as `--f put=write`, that matched nothing in it.
+    preserve_failure_exit(lambda: INVALID in exit_codes)
     unused_options: list[set[tuple[str, str]]] = []
     needs_only_verdict = verbosity() == "quiet" and not as_json and report is None
 
@@ -127,7 +130,7 @@ def check_paths(
                 exit_codes[-1] = code if exit_codes[-1] == NOT_A_PASS else exit_codes[-1]  # A printed verdict stands.
                 continue
             except SplitbrainError as error:
-                exit_codes[-1] = _report_bad_input(name, error)  # Continue with the other histories.
+                exit_codes.append(_report_bad_input(name, error))  # A violation still takes precedence.
                 continue
 
             unused_options.append({*checked.field_mapping.unused} if checked.field_mapping else set())
@@ -141,7 +144,7 @@ def check_paths(
     except KeyboardInterrupt:
         if set(exit_codes) <= {NOT_A_PASS}:  # No conclusive result yet. An empty list must not become exit code 0.
             raise
-        echo("splitbrain: interrupted; the verdicts that were printed are final", err=True)
+        current_state().print_error("interrupted; the verdicts that were printed are final")
     return worst(exit_codes)
 
 
@@ -246,9 +249,11 @@ def _print_stages(
     code consistent with the printed verdict.
     """
     first = next(stages)
+    if exit_code_for(first.grade) == INVALID:
+        yield first  # A violation counts even if describing it fails.
     if as_json:
         checked = [first, *stages][-1]
-        echo(printable_json(to_json(checked)))
+        current_state().print_json(to_json(checked))
         yield checked
     elif alone:
         with INTERRUPTS.deferred():
@@ -306,12 +311,12 @@ def _try_write_report(checked: CheckResult, report: str) -> bool:
     try:
         write_report(checked, report)
     except RunDirectoryError as error:
-        echo(printable(f"splitbrain: {error}"), err=True)
+        current_state().print_error(printable(str(error)))
         return False
     return True
 
 
 def _report_bad_input(path: str, error: SplitbrainError) -> int:
     where = "" if isinstance(error, HistoryError) and error.path else f"{path}: "
-    echo(printable(f"splitbrain: {where}{error}"), err=True)
+    current_state().print_error(printable(f"{where}{error}"))
     return BAD_INPUT

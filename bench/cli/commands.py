@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from itertools import takewhile
 from typing import Final
 
 import click
@@ -12,8 +13,8 @@ from splitbrain.support.loading import resolve
 
 from ..exit_codes import BAD_INPUT, INVALID
 from ..verdict_guard import VerdictGuard
+from .command_state import CommandState, current_state
 from .help import write_examples
-from .output import echo
 from .project_defaults import defaults_for
 
 COMMANDS: Final = {
@@ -78,7 +79,9 @@ class LazyGroup(click.Group):
         name, command, rest = super().resolve_command(ctx, args)
         if name is not None and not ctx.resilient_parsing and {"--help", "--help-all"}.isdisjoint(rest):
             # Apply the defaults from pyproject.toml.
-            ctx.default_map = {name: defaults_for(name, rest, COMMANDS, _load)}
+            defaults = defaults_for(name, rest, COMMANDS, _load)
+            ctx.default_map = {name: defaults}
+            current_state().owes_json |= bool(defaults.get("as_json"))
         return name, command, rest
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
@@ -109,32 +112,35 @@ def cli() -> None:
     """Test distributed systems: inject faults, record the client history, and check it for violations."""
 
 
-def dispatch(arguments: Sequence[str]) -> int:
+def dispatch(arguments: Sequence[str], state: CommandState) -> int:
     """Parse the arguments, run their command, and return its exit code."""
-    failure_checks: list[Callable[[], object]] = []
-    # Commands fill this list through `preserve_failure_exit`. Once a run has failed, the guard suppresses Ctrl-C and
+    # Look for the flag before parsing, because that may already fail.
+    state.owes_json = "--json" in takewhile(lambda word: word != "--", arguments)
+    # Commands report failures through `preserve_failure_exit`. Once a run has failed, the guard suppresses Ctrl-C and
     # errors, and describes them in `notes`. Only then is the code after this block reached.
-    with VerdictGuard("the command", lambda: any(has_failed() for has_failed in failure_checks)) as guard:
-        return _exit_code(arguments, failure_checks)
+    with VerdictGuard("the command", state.has_failed) as guard:
+        return _exit_code(arguments, state)
     from splitbrain.reports.formatting.text import printable  # Most commands do not need this import.
 
-    with suppress(OSError):
-        echo(f"splitbrain: {printable(guard.notes[0])}", err=True)
+    state.print_error(printable(guard.notes[0]))
     return INVALID
 
 
 def preserve_failure_exit(has_failed: Callable[[], object]) -> None:
     """Make the command exit with 1 if `has_failed` is true at its end, even after an interrupt or an error."""
-    if context := click.get_current_context(silent=True):
-        context.ensure_object(list).append(has_failed)
+    current_state().failure_checks.append(has_failed)
 
 
-def _exit_code(arguments: Sequence[str], failure_checks: list[Callable[[], object]]) -> int:
+def _exit_code(arguments: Sequence[str], state: CommandState) -> int:
     try:
-        code = cli.main(list(arguments), prog_name="splitbrain", standalone_mode=False, obj=failure_checks)
+        code = cli.main(list(arguments), prog_name="splitbrain", standalone_mode=False, obj=state)
     except click.ClickException as error:
+        from splitbrain.reports.formatting.text import printable
+
+        hinted = _with_hint(error)
+        state.errors.append(printable(hinted.format_message()))
         with suppress(OSError):
-            _with_hint(error).show()
+            hinted.show()
         return BAD_INPUT
     except click.Abort as error:
         raise (error.__cause__ if isinstance(error.__cause__, KeyboardInterrupt) else KeyboardInterrupt()) from None

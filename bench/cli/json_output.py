@@ -11,13 +11,12 @@ from collections.abc import Callable, Mapping
 from contextlib import redirect_stdout
 from functools import wraps
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any
 
 import click
 import msgspec
 
-from splitbrain.reports.events.files import as_json
-from splitbrain.reports.formatting.text import printable_json
+from splitbrain.reports.events import files
 from splitbrain.reports.model.trace_summary import Event, TraceSummary
 from splitbrain.support.units import SECOND
 
@@ -26,12 +25,11 @@ from ..exit_codes import exit_code_for
 from ..pipeline.run_writer import results_of
 from ..storage.file_names import REPORT, SHRUNK_DIR
 from ..storage.run_directory import Results, read_results
+from .command_state import SCHEMA, current_state
 from .terminal import display_path
 
 if TYPE_CHECKING:
     from ..pipeline.run import RunResult
-
-SCHEMA: Final = 1
 
 Document = Mapping[str, object]
 Output = tuple[int, Callable[[], Document]]
@@ -41,15 +39,15 @@ Output = tuple[int, Callable[[], Document]]
 def json_option(command: Callable[..., Output]) -> Callable[..., int]:
     """Add `--json` to a command. With it, standard output contains only the command's document."""
 
-    @click.option("--json", "as_data", is_flag=True, help="Print one JSON object instead of text.")
+    @click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
     @wraps(command)
-    def chosen(as_data: bool, **options: Any) -> int:
-        if not as_data:
+    def chosen(as_json: bool, **options: Any) -> int:
+        if not as_json:
             return command(**options)[0]
         with open(os.devnull, "w", encoding="utf-8", errors="replace") as nowhere, redirect_stdout(nowhere):
             code, document = command(**options)
             data = {"schema": SCHEMA, **document(), "exit_code": code}
-        click.echo(printable_json(as_json(data).decode()).encode())
+        current_state().print_json(files.as_json(data).decode())
         return code
 
     return chosen
