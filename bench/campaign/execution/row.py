@@ -238,8 +238,8 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def is_discardable(self) -> bool:
-        """Whether a rerun need not be counted. Ctrl-C has its own exit code, and an old example may no longer start."""
-        return permits_pass(self) or self.grade in (INTERRUPTED, NOT_STARTED)
+        """Whether a rerun need not be counted. Ctrl-C has its own exit code."""
+        return permits_pass(self) or self.grade == INTERRUPTED
 
     @property
     def needs_declaration(self) -> bool:
@@ -261,6 +261,11 @@ class RerunRow(ResultRow, frozen=True, kw_only=True):
     of: str
     purpose: RerunPurpose = msgspec.field(name="repeats")
     test: Test
+
+    @property
+    def is_discardable(self) -> bool:
+        """A rerun for an earlier campaign's failure may also fail to start, because its settings can be out of date."""
+        return super().is_discardable or (self.grade == NOT_STARTED and self.purpose in ("example", "plan", "test"))
 
     @property
     def is_conclusive_pass(self) -> bool:
