@@ -7,13 +7,14 @@ from types import TracebackType
 from typing import Final, Self
 
 from splitbrain.errors import SplitbrainError
+from splitbrain.support.memory_limit import OUT_OF_MEMORY
 
 TRACEBACK: Final = "SPLITBRAIN_TRACEBACK"
 """The environment variable that prints the traceback of an error."""
 
 
 class VerdictGuard:
-    """A context manager that suppresses Ctrl-C and exceptions once `has_failed` returns true.
+    """A context manager that suppresses Ctrl-C, `sys.exit` and exceptions once `has_failed` returns true.
 
     `notes` then explains why the `work` did not finish. The caller must show these notes.
     """
@@ -30,7 +31,7 @@ class VerdictGuard:
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> bool:
-        if not isinstance(error, Exception | KeyboardInterrupt) or not self._has_failed():
+        if not isinstance(error, Exception | KeyboardInterrupt | SystemExit) or not self._has_failed():
             return False
         self.interrupted = isinstance(error, KeyboardInterrupt)
         ending = "was interrupted" if self.interrupted else f"did not finish: {_reason(error)}"
@@ -43,11 +44,18 @@ class VerdictGuard:
 def _reason(error: BaseException) -> str:
     if isinstance(error, SplitbrainError | OSError):
         return str(error)
-    from traceback import extract_tb  # It is slow to load.
+    if isinstance(error, MemoryError):
+        return OUT_OF_MEMORY
+    from traceback import extract_tb  # These are slow to load.
+
+    from splitbrain.support.tracebacks import is_own
 
     frame = extract_tb(error.__traceback__)[-1]
     location = f"{os.path.basename(frame.filename)}:{frame.lineno} in {frame.name}"
-    return f"internal error: {type(error).__name__}: {error} ({location}; set {TRACEBACK}=1 for the traceback)"
+    if isinstance(error, SystemExit):
+        return f"sys.exit was called ({location})"
+    kind = "" if is_own(frame.filename) else "internal error: "  # The user's model may raise, too.
+    return f"{kind}{type(error).__name__}: {error} ({location}; set {TRACEBACK}=1 for the traceback)"
 
 
 def _print_traceback(error: BaseException) -> None:

@@ -13,9 +13,12 @@ from msgspec import Struct
 from splitbrain.checkers.checker import Budget, Checker
 from splitbrain.checkers.input_validation import validate_and_check
 from splitbrain.checkers.verdict import Validity, Verdict
+from splitbrain.errors import HistoryError
 from splitbrain.histories.history import History
+from splitbrain.histories.time_limit import OutOfTimeError
 from splitbrain.support.interrupts import INTERRUPTS
 
+from ..verdict_guard import VerdictGuard
 from .grades import first_weaker_guarantees
 
 if TYPE_CHECKING:
@@ -29,13 +32,14 @@ class Verdicts(Struct, frozen=True):
     """The results so far: each checker's verdict, and the weaker guarantees (`graded`).
 
     `next` describes the following stage, and is "" in the last result. `interrupted` means that Ctrl-C skipped the
-    remaining stages.
+    remaining stages. `notes` describe an error that skipped them.
     """
 
     verdicts: tuple[Verdict, ...]
     graded: "Graded | None" = None
     next: str = ""
     interrupted: bool = False
+    notes: tuple[str, ...] = ()
 
 
 def check_in_stages(
@@ -43,12 +47,12 @@ def check_in_stages(
 ) -> Iterator[Verdicts]:
     """Check the history, and yield increasingly detailed results. Each replaces the previous one.
 
-    The first comes when every checker has decided. Validity never changes after that, and Ctrl-C only yields a last,
-    partial result. Each checker may use the budget, including its counterexample search. The remaining time is for the
-    weaker guarantees.
+    The first comes when every checker has decided. Validity never changes after that: Ctrl-C or an error only yields a
+    last, partial result. Each checker may use the budget, including its counterexample search. The remaining time is
+    for the weaker guarantees.
 
-    The checkers run through `validate_and_check`, which receives `requested` as `from_workload`. Its exceptions and
-    the checkers' propagate.
+    The checkers run through `validate_and_check`, which receives `requested` as `from_workload`. Its exceptions
+    propagate. So do the checkers', unless there is a violation.
     """
     started_at = monotonic()
     # One iterator per checker, which yields its verdict and then more detailed ones. `requested` means that the
@@ -56,7 +60,7 @@ def check_in_stages(
     staged = validate_and_check(checkers, history, budget, from_workload=requested)
     verdicts: list[Verdict] = []
     try:
-        verdicts.extend(map(next, staged))
+        verdicts.extend(_first_verdicts(checkers, staged))
     except KeyboardInterrupt:
         if all(verdict.validity is not Validity.INVALID for verdict in verdicts):
             raise
@@ -66,7 +70,8 @@ def check_in_stages(
         yield Verdicts(tuple(verdicts))
         return
     yield Verdicts(tuple(verdicts), next=COUNTEREXAMPLE_STAGE)
-    try:
+    graded = None
+    with VerdictGuard("its explanation") as guard:
         INTERRUPTS.raise_if_pending()  # Handle a Ctrl-C that arrived while the verdict was shown.
         for index, later_verdicts in enumerate(staged):
             for verdict in later_verdicts:
@@ -75,7 +80,25 @@ def check_in_stages(
         INTERRUPTS.raise_if_pending()
         seconds_left = None if budget.seconds is None else max(0.0, started_at + budget.seconds - monotonic())
         graded = first_weaker_guarantees(history, checkers, verdicts, replace(budget, seconds=seconds_left))
-    except KeyboardInterrupt:
-        yield Verdicts(tuple(verdicts), interrupted=True)
-    else:
-        yield Verdicts(tuple(verdicts), graded)
+    notes = () if guard.interrupted else guard.notes
+    yield Verdicts(tuple(verdicts), graded, interrupted=guard.interrupted, notes=notes)
+
+
+def _first_verdicts(checkers: Sequence[Checker], staged: Sequence[Iterator[Verdict]]) -> Iterator[Verdict]:
+    """Yield each checker's first verdict. Raise a checker's exception only if no other checker finds a violation."""
+    errors: list[BaseException] = []
+    has_violation = False
+    for checker, verdicts in zip(checkers, staged, strict=True):
+        try:
+            verdict = next(verdicts)
+        except (HistoryError, OutOfTimeError):  # Without a well-formed, complete history, no verdict is reliable.
+            raise
+        except (Exception, SystemExit) as error:
+            from .guarded_checker import error_verdict  # Most checks do not need this import.
+
+            errors.append(error)
+            verdict = error_verdict(checker.name, error)
+        has_violation |= verdict.validity is Validity.INVALID
+        yield verdict
+    if errors and not has_violation:
+        raise errors[0]

@@ -15,6 +15,7 @@ from splitbrain.histories.history import History
 from splitbrain.reports.metrics.handlers import HandlerCoverage
 from splitbrain.reports.model.failure import FailureKind
 
+from ..checking.guarded_checker import GuardedChecker
 from ..definition.recorded_walk import without_walk
 from ..definition.test import Test
 from ..runner.preparation import resolve
@@ -132,4 +133,5 @@ def _shortest_prefix(test: Test, failed: WalkResult, kind: FailureKind) -> WalkR
 def _check(history: History, checkers: Sequence[Checker]) -> list[Verdict]:
     """Return each checker's first verdict, which has no counterexample yet."""
     budget = Budget(seconds=None, configurations=MAX_CHECKER_STATES)
-    return [next(verdicts) for verdicts in validate_and_check(checkers, history, budget, from_workload=True)]
+    guarded = [GuardedChecker(checker) for checker in checkers]
+    return [next(verdicts) for verdicts in validate_and_check(guarded, history, budget, from_workload=True)]

@@ -86,9 +86,8 @@ class RunAnalysis:
         for checked, interruption in _check_stages(self._finished, workload_with_servers(metrics), budget):
             with INTERRUPTS.deferred():
                 checked = self._refine_anomalies(checked)
-                record = record_of(
-                    metrics, checked, interruption, executed.warnings, executed.live_checker, server_count
-                )
+                warnings = (*executed.warnings, *checked.notes)
+                record = record_of(metrics, checked, interruption, warnings, executed.live_checker, server_count)
                 record = with_location(record, self._required_fault_count(record))
                 if self._recording is not None:
                     record = _with_annotations(record, self._recording)

@@ -11,12 +11,15 @@ from pathlib import Path
 from random import Random
 
 import pytest
-from made_up_runs import SITES, STORE, MadeUpRuns
+from made_up_runs import SITES, STORE, MadeUpRuns, run_campaigns_in_process
 from stored_plans import stored
 from traced import needs_tracer
 
 from splitbrain import Budget, Fault, Request, Test, Trigger, Validity, linearizable, run, verify
+from splitbrain.bench.campaign.execution import in_process
 from splitbrain.bench.campaign.execution.in_process import InProcessExecutor
+from splitbrain.bench.campaign.execution.job import row_without_result
+from splitbrain.bench.campaign.execution.row import NOT_STARTED
 from splitbrain.bench.checking.stages import check_in_stages
 from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.pipeline.run_analysis import RunAnalysis
@@ -31,7 +34,12 @@ CAMPAIGN = ["campaign", *TEST, "--seeds", "6", "--keep", "1", "--shrink"]
 COMMANDS = {"run": ["run", *TEST, "--shrink"], "search": SEARCH, "campaign": CAMPAIGN}
 FAILURES = ("lost write", "value nobody wrote", "crash")
 RISKY = {"idle", "large"}
-ACCIDENTS = [KeyboardInterrupt(), OSError(errno.ENOSPC, "No space left on device"), ZeroDivisionError("ours")]
+ACCIDENTS = [
+    KeyboardInterrupt(),
+    OSError(errno.ENOSPC, "No space left on device"),
+    ZeroDivisionError("ours"),
+    SystemExit(0),
+]
 
 
 def random_server(seed):
@@ -212,6 +220,20 @@ def test_an_unconfirmed_failure_hides_no_failure_of_its_rerun(monkeypatch, capsy
     assert "fails only with skipped time" in printed
     saved_run = re.search(rf"before {SITES[1]}\n  splitbrain show (\S+)", printed)[1]
     assert json.loads(Path(saved_run, "results.json").read_text())["record"]["grade"] == "crashed"
+
+
+@pytest.mark.slow
+def test_a_campaign_does_not_pass_if_the_rerun_of_a_passing_test_does_not_start(monkeypatch):
+    def run_job(job, *arguments):
+        is_rerun = job.keep_valid and job.directory
+        return row_without_result(job, NOT_STARTED, "n1 exited") if is_rerun else real_run_job(job, *arguments)
+
+    real_run_job = in_process.run_job
+    run_campaigns_in_process(monkeypatch)
+    arguments = ["campaign", "ping_pong", "--faults", "none", "--operations", "10", "--seeds", "1"]
+    assert command(arguments) == 0
+    monkeypatch.setattr(in_process, "run_job", run_job)
+    assert command([*arguments, "--runs-dir", "other"]) == 254
 
 
 @pytest.mark.parametrize("flawed", [*SITES, None])

@@ -53,7 +53,8 @@ def check(
     <Verdict: invalid, not linearizable: stale read or lost write>
 
     Raises UsageError for bad arguments, HistoryError for an operation that the model does not know, and ContractError
-    for a malformed model step. The model's own exceptions propagate.
+    for a malformed model step. The model's own exceptions propagate, unless a violation has been found. If it calls
+    `sys.exit` before that, the verdict is inconclusive.
 
     Args:
         history: A history, a list of records, a DataFrame, a file, or a run directory. A run uses its workload's

@@ -159,6 +159,16 @@ class _Check(Struct, frozen=True):
     run_dir: "Path | None" = None
 
     def results(self, source: History) -> Iterator[CheckResult]:
+        """Like `_results`, but `sys.exit` in a model makes the check inconclusive, as in a run."""
+        try:
+            yield from self._results(source)
+        except SystemExit as error:  # It must not end the caller's program, perhaps with exit code 0.
+            from ..guarded_checker import error_verdict
+
+            stage = Verdicts((error_verdict("linearizable" if self.options.own_model else "of the workload", error),))
+            yield replace(self.unknown_result(source, source.reading, ""), stage=stage, record=self._record())
+
+    def _results(self, source: History) -> Iterator[CheckResult]:
         """Yield the result of each stage, or one unknown result if an ambiguity or assumption decides the verdict."""
         history = reread_for(self.options, source)
 

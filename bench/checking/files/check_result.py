@@ -135,7 +135,8 @@ class CheckResult(Struct, frozen=True, dict=True):
         """The remarks on how the history was read, followed by the signs of a bad recording."""
         # The loader warns of each ambiguity, but `alternatives` or `agreement` already reports on them.
         ambiguities = {*map(str, self.field_mapping.questions)} if self.field_mapping else ()
-        return (*(warning for warning in self.history.warnings if warning not in ambiguities), *self.notes, *self.lints)
+        of_history = (warning for warning in self.history.warnings if warning not in ambiguities)
+        return (*of_history, *self.notes, *self.stage.notes, *self.lints)
 
     @property
     def notes(self) -> tuple[str, ...]:

@@ -71,7 +71,7 @@ class LiveChecker:
         for stream in tuple(self._streams):
             try:
                 violation = stream.feed(event)
-            except Exception as error:
+            except (Exception, SystemExit) as error:
                 # A user's model may raise, or a response may be malformed. The check after the run covers both.
                 self._streams.remove(stream)
                 reason = f"{type(error).__name__}: {error}"
