@@ -36,6 +36,7 @@ class BaseRuntime(Generic[AnyInjector]):
     sets `_assertions` and `_log_watcher`.
     """
 
+    first_start = 0
     _injector: AnyInjector
     _clients: Sequence[Client]
     _assertions: Collector | None = None

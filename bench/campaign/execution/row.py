@@ -24,7 +24,7 @@ from splitbrain.reports.model.run_counts import RunCounts, after_warm_up
 from ...definition.choices import with_choices
 from ...definition.recorded_walk import with_walk
 from ...definition.test import Requests, Test
-from ...exit_codes import BAD_INPUT, OWN_ERROR, exit_code_for
+from ...exit_codes import exit_code_for
 
 VERSION: Final = 1
 """The format version. Later versions may add fields, but never change the meaning of existing ones."""
@@ -194,7 +194,7 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def exit_code(self) -> int:
         """The exit code that this run would have on its own."""
-        return {NOT_STARTED: BAD_INPUT, ERROR: OWN_ERROR}.get(self.grade) or exit_code_for(self.grade)
+        return exit_code_for(self.grade)
 
     @property
     def name(self) -> str:
@@ -238,8 +238,8 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def is_discardable(self) -> bool:
-        """Whether a rerun need not be counted. Ctrl-C has its own exit code, and an old example may no longer start."""
-        return permits_pass(self) or self.grade in (INTERRUPTED, NOT_STARTED)
+        """Whether a rerun need not be counted. Ctrl-C has its own exit code."""
+        return permits_pass(self) or self.grade == INTERRUPTED
 
     @property
     def needs_declaration(self) -> bool:
@@ -261,6 +261,11 @@ class RerunRow(ResultRow, frozen=True, kw_only=True):
     of: str
     purpose: RerunPurpose = msgspec.field(name="repeats")
     test: Test
+
+    @property
+    def is_discardable(self) -> bool:
+        """A rerun for an earlier campaign's failure may also fail to start, because its settings can be out of date."""
+        return super().is_discardable or (self.grade == NOT_STARTED and self.purpose in ("example", "plan", "test"))
 
     @property
     def is_conclusive_pass(self) -> bool:
