@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from splitbrain import Adapter, Http, Test, UsageError, external, store
+from splitbrain import Adapter, Http, UsageError, external, store
 from splitbrain.bench.runtimes.actions import Crashed
 from splitbrain.bench.runtimes.adapters.watched_logs import _patterns_of
 from splitbrain.bench.runtimes.crashes.ignored_errors import MAX_REPORTS
@@ -129,7 +129,7 @@ def test_an_abort_is_classified_by_its_last_output(server, message, count):
 def test_the_advice_for_a_bundled_adapter_is_an_option(name, is_option):
     adapter = Adapter()
     server = SimpleNamespace(database=adapter, adapter=adapter, site=None)
-    config = SimpleNamespace(test=Test(name), system=SimpleNamespace(lab=None))
+    config = SimpleNamespace(test=SimpleNamespace(system=name, options=()), system=SimpleNamespace(lab=None))
     assert _patterns_of(server, config).setting_to_ignore("x").startswith("pass -o") == is_option
 
 
