@@ -52,6 +52,7 @@ def without_logging(bug):
 
 class Session:
     async def open(self, site):
+        self.site = site
         self.reader, self.writer = await asyncio.open_connection(site.address, site.port)
 
     async def invoke(self, op):
@@ -60,18 +61,29 @@ class Session:
         return int(reply) if op.f == "read" and reply.isdigit() else None
 
 
-def declare(name, fail):
+class ClosingSession(Session):
+    async def invoke(self, op):
+        await self.open(self.site)
+        try:
+            return await super().invoke(op)
+        finally:
+            self.writer.close()
+
+
+def declare(name, fail, session=Session):
     async def main(server, port, peers, directory):
         await serve(port, fail)
 
     main.__name__ = main.__qualname__ = f"{name}_main"
     globals()[main.__name__] = main
-    return service(name, main, Session, workloads="read_write", servers=1)
+    return service(name, main, session, workloads="read_write", servers=1)
 
 
 task = declare("task", lambda: in_task(BUGS["key_error"]))
 thread = declare("thread", lambda: in_thread(BUGS["key_error"]))
 future = declare("future", lambda: in_future(BUGS["key_error"]))
+empty_input = declare("empty_input", lambda: in_task(BUGS["empty_input"]))
+closed_input = declare("closed_input", lambda: in_task(BUGS["empty_input"]), ClosingSession)
 unlogged = declare("unlogged", lambda: without_logging(BUGS["key_error"]))
 unpack = declare("unpack", lambda: in_task(BUGS["unpack"]))
 lost_connection = declare("lost_connection", lambda: [in_task(BUGS["lost_connection"]) for _ in range(2)])

@@ -36,11 +36,18 @@ def bad_descriptor():
     Reporter().send_report()
 
 
+def empty_input():
+    json.loads("")
+
+
 def lost_connection():
     raise ConnectionResetError
 
 
-BUGS = {bug.__name__: bug for bug in (key_error, torn_file, unpack, lock_timeout, bad_descriptor, lost_connection)}
+BUGS = {
+    bug.__name__: bug
+    for bug in (key_error, torn_file, unpack, lock_timeout, bad_descriptor, empty_input, lost_connection)
+}
 
 
 def print_captured(name):

@@ -18,8 +18,6 @@ class ErrorKind(IntEnum):
     """The disk is full or failing."""
     SHUTDOWN = auto()
     """A shutdown has interrupted the thread."""
-    END_OF_REQUESTS = auto()
-    """Like `END_OF_INPUT`, in code that serves a connection. Its peer may close that at any time."""
     END_OF_INPUT = auto()
     """The input was empty, as after an orderly close of a connection."""
     TRUNCATED_INPUT = auto()
@@ -82,9 +80,8 @@ _PARTIAL_INPUT: Final = re.compile(
     r"unexpected EOF|IncompleteRead|BadStatusLine|JSONDecodeError|not enough values to unpack|pickle data was truncated"
 )
 _FILE_READ: Final = re.compile(r"\bopen\(|\.read_(text|bytes)\(|FileInputStream|RandomAccessFile")
-_CONNECTION_WORDS: Final = "sock|conn|recv|rfile|reader|client|peer|handle|request|response"
-_CONNECTION_CODE: Final = re.compile(_CONNECTION_WORDS, re.IGNORECASE)
-_JSON_FILE_READ: Final = re.compile(rf"\bjson\.load\((?!.*({_CONNECTION_WORDS}|stream))")
+_JSON_FILE_READ: Final = re.compile(r"\bjson\.load\((?!.*(sock|conn|rfile|reader|stream|client|peer|req|resp))")
+"""It takes a file, unless the argument's name suggests a connection."""
 
 
 def kind_of(error: str, *, error_class: str = "", code: str = "", is_raised_by_program: bool = False) -> ErrorKind:
@@ -125,6 +122,4 @@ def _kind_of_input_error(error: str, code: str) -> ErrorKind:
         return ErrorKind.OTHER
     if _JSON_FILE_READ.search(code):
         return ErrorKind.TORN_JSON_FILE
-    if not is_empty:
-        return ErrorKind.TRUNCATED_INPUT
-    return ErrorKind.END_OF_REQUESTS if _CONNECTION_CODE.search(code) else ErrorKind.END_OF_INPUT
+    return ErrorKind.END_OF_INPUT if is_empty else ErrorKind.TRUNCATED_INPUT

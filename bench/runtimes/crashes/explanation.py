@@ -27,7 +27,6 @@ class Circumstances(NamedTuple):
         read_at: When it was read. In real time, that is somewhat later.
         excuse: The fault type that permits the server to exit, or "".
         may_exit: Whether the server need not run, as under a restart policy.
-        is_starting: Whether readiness probes, which close their connections, were still in use.
         is_disturbed: Whether a fault had begun, a client had given up, or the server's peers were still starting.
         has_disk_errors: Whether a fault had made the server's file operations fail.
         has_ended_connection: Whether any connection of the server had ended. None if the runtime cannot see that.
@@ -38,7 +37,6 @@ class Circumstances(NamedTuple):
     read_at: int = 0
     excuse: str = ""
     may_exit: bool = False
-    is_starting: bool = False
     is_disturbed: bool = False
     has_disk_errors: bool = False
     has_ended_connection: bool | None = None
@@ -75,16 +73,12 @@ def counted_before_planner_11(report: Report) -> bool:
 
 
 def _may_follow_lost_connection(kind: ErrorKind, circumstances: Circumstances) -> bool:
-    has_ended = circumstances.has_ended_connection
+    may_have_ended = circumstances.has_ended_connection is not False
     match kind:
-        case ErrorKind.END_OF_REQUESTS | ErrorKind.END_OF_INPUT if has_ended is not None:
-            return has_ended
-        case ErrorKind.END_OF_REQUESTS:
-            return True
-        case ErrorKind.END_OF_INPUT:
-            return circumstances.is_disturbed or circumstances.is_starting
+        case ErrorKind.END_OF_INPUT:  # Probes, clients and peers also close connections without any fault.
+            return may_have_ended
         case ErrorKind.TRUNCATED_INPUT:
-            return circumstances.is_disturbed and has_ended is not False
+            return circumstances.is_disturbed and may_have_ended
         case ErrorKind.STALLED_CALL:
             return circumstances.is_disturbed
     return False

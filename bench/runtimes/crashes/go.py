@@ -114,8 +114,7 @@ def parse_race(header: re.Match[str], lines: Sequence[str]) -> Report | None:
 
 
 def _panic(error: str, frames: Sequence[Frame], catcher: Catcher) -> Report:
-    kind = kind_of(error, code=" ".join(frame.function for frame in frames))
-    return Report("panic", error, [Stack(frames)] if frames else (), error_kind=kind, catcher=catcher)
+    return Report("panic", error, [Stack(frames)] if frames else (), error_kind=kind_of(error), catcher=catcher)
 
 
 def _panicking(frames: Sequence[Frame]) -> Sequence[Frame]:

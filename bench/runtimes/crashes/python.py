@@ -82,7 +82,7 @@ class _Raised:
     @property
     def kind(self) -> ErrorKind:
         is_own = self.is_explicit and any(frame.owner == Owner.PROGRAM for frame in self.frames[:1])
-        code = "\n".join(map(_without_folders, self.code))
+        code = "\n".join(self.code)
         return kind_of(self.text, error_class=self.error_class, code=code, is_raised_by_program=is_own)
 
 
@@ -132,12 +132,6 @@ def _with_wrapped(chain: Sequence[_Raised]) -> Iterator[_Raised]:
         yield raised
         if not raised.wraps_previous:
             break
-
-
-def _without_folders(line: str) -> str:
-    """The words in a folder's name say nothing about the code."""
-    frame = _FRAME.match(line)
-    return f"{frame[1].rpartition('/')[2]} {frame[3]}" if frame else line
 
 
 def _chains(lines: Sequence[str]) -> Iterator[list[_Raised]]:

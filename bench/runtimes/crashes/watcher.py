@@ -116,8 +116,6 @@ class LogWatcher:
         self._ignored = IgnoredErrors()
         self._is_starting = True
         self._has_client_given_up = False
-        self._startup_origins: set[Origin] = set()
-        """The ambiguous errors of the startup. If a readiness probe causes one, any closed connection can."""
 
     @property
     def ignored_errors(self) -> tuple[IgnoredError, ...]:
@@ -232,7 +230,6 @@ class LogWatcher:
             read_at=now,
             excuse="" if watched.is_client else self._excuse_for(watched.name),
             may_exit=watched.may_exit(),
-            is_starting=self._is_starting,
             is_disturbed=bool(effects) or self._has_client_given_up or has_starting_peers,
             has_disk_errors=any(each.family in FILE_ERRORS and watched.name in each.targets for each in effects),
             has_ended_connection=watched.has_ended_connection(),
@@ -272,11 +269,7 @@ class LogWatcher:
                 watched.held.append(Found(report, text, circumstances._replace(excuse=excuse)))
 
     def _ignore_reason(self, watched: _Watched, report: Report, circumstances: Circumstances) -> IgnoreReason | None:
-        if report.origin in self._startup_origins:
-            circumstances = circumstances._replace(is_starting=True)
         reason = ignore_reason(report, circumstances)
-        if reason == "ambiguous" and circumstances.is_starting:
-            self._startup_origins.add(report.origin)
         if reason or self._classifies_errors:
             return reason
         return None if watched.server is not None and counted_before_planner_11(report) else "planner"

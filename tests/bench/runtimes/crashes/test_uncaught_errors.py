@@ -29,6 +29,7 @@ CASES = {
     "unpacking": ("logging_stores:system", "unpack", CRASHED),
     "own timeout": ("logging_stores:system", "lock_timeout", CRASHED),
     "bad descriptor": ("logging_stores:system", "bad_descriptor", CRASHED),
+    "empty input": ("logging_stores:system", "empty_input", "ambiguous"),
     "framework bug": ("logging_stores:system", "frameworks/gin1.8-bug", CRASHED),
     "framework error": ("logging_stores:system", "frameworks/flask3.1-other", "framework"),
     "grpc peer": ("logging_stores:system", "peers/grpcio-down", "connection"),
@@ -62,7 +63,7 @@ def test_an_error_has_one_verdict_in_both_modes(case, mode):
         assert (record.grade, len(record.crashes), reasons_in(record)) == ("crashed", 1, [])
     else:
         assert (record.grade, record.crashes, reasons_in(record)) == ("valid", (), [reason])
-        assert any(record.ignored_errors[0].error in text for text in record.warnings) == (reason == "framework")
+        assert any(record.ignored_errors[0].error in text for text in record.warnings) == (reason != "connection")
 
 
 @pytest.mark.parametrize("case", ["forked assert", "service task", "torn file", "own timeout", "framework bug"])
@@ -100,6 +101,12 @@ def test_a_service_accepts_the_option_that_ignores_its_error(mode):
 )
 def test_a_fault_explains_truncated_input_unless_the_simulator_saw_no_connection_end(system, bug, reasons):
     record = run_case(system, bug, schedule=[Fault(family="pause", on="all", at=0, lasts="1ms")])
+    assert (reasons_in(record), bool(record.crashes)) == (reasons, not reasons)
+
+
+@pytest.mark.parametrize(("system", "reasons"), [("empty_input", []), ("closed_input", ["ambiguous"])])
+def test_empty_input_of_a_service_needs_a_connection_that_has_ended(system, reasons):
+    record = run_case(f"logging_service:{system}")
     assert (reasons_in(record), bool(record.crashes)) == (reasons, not reasons)
 
 

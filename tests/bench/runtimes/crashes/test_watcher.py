@@ -189,13 +189,19 @@ def test_truncated_input_is_a_warning_once_a_client_has_given_up(name, ignore_in
     assert [(error.reason, error.count) for error in watcher.ignored_errors] == [("ambiguous", 2)]
 
 
-@pytest.mark.parametrize("follows_probe", [False, True])
-def test_an_end_of_input_counts_unless_a_readiness_probe_has_caused_it_too(follows_probe, server):
-    text = (CAPTURED / "rust1.95-eof.txt").read_text()
-    server.write(text if follows_probe else "")
-    assert server.settle() == []
-    server.write(text)
-    assert len(server.watcher.remaining()) == (0 if follows_probe else 1)
+@pytest.mark.parametrize(
+    ("has_peer", "has_started", "has_given_up", "count"),
+    [(False, False, False, 1), (True, False, False, 0), (True, True, False, 1), (False, True, True, 0)],
+)
+def test_truncated_input_counts_unless_a_connection_can_have_broken(has_peer, has_started, has_given_up, count, server):
+    if has_peer:
+        server.watcher.watch(Server(server.log.with_name("n2.log"), "n2"), log_patterns((), ()), server.log.parent)
+    if has_started:
+        server.settle()
+    if has_given_up:
+        server.watcher.record_client_timeout()
+    server.write(THREAD.replace("KeyError: 'quota'", "_pickle.UnpicklingError: pickle data was truncated"))
+    assert len(server.watcher.remaining()) == count
 
 
 def test_ignored_errors_are_all_counted_in_bounded_memory(server):
