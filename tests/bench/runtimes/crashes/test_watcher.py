@@ -115,7 +115,7 @@ def test_an_ignored_abort_is_a_warning_unless_its_exit_is_reported(server, delay
 def test_only_a_servers_own_disk_errors_explain_its_abort(server, family, target, count):
     server.watch(effects=[Effect(unit=0, family=family, targets=(target,))])
     server.watcher.record_abort("n1", 0)
-    assert len(server.settle()) == count
+    assert [event.origin.reason for event in server.settle()] == ["SIGABRT"] * count
 
 
 @pytest.mark.parametrize(("message", "count"), [("read: Connection reset by peer", 0), ("map::at", 1)])
