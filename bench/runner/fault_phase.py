@@ -136,7 +136,7 @@ def _startup_wait(test: Test, system: System, length: int, *, real_time: bool) -
     if is_fixed or not (test.rules.waits_for_startup and starts_take_time(system) and serves_during_faults(model)):
         return None
     limit = model.liveness or DEFAULT_LIVENESS_NS
-    return StartupWait(test.servers, length, model.failover or 0, limit)
+    return StartupWait(test.servers, length, model.failover, limit)
 
 
 def _paced(requests: Generator, test: Test, workload: Workload, calls: Calls, pace: int) -> Generator:

@@ -17,6 +17,7 @@ class PhaseName(StrEnum):
     AWAY = "away"
     FINAL = "final"
     WRITES = "writes"
+    LAST_PROBES = "last probes"
     DONE = "done"
 
 

@@ -17,6 +17,8 @@ A database's run begins with a warm-up phase. A *thread* is a client slot with o
 fault that lasts until a failover. An *overdue* operation has outlived its timeout under a `patient-clients` fault.
 """
 
+from typing import Final
+
 from splitbrain.errors import ContractError
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.journal import Journal
@@ -63,6 +65,9 @@ from .recovery.recovery import Recovery
 from .recovery.spare_key import with_spare_key
 from .requests.read_only import reads_of
 from .startup.warm_up_error import warm_up_error
+
+AFTER_FINAL: Final = (PhaseName.WRITES, PhaseName.LAST_PROBES)
+"""The phases that may change the state which the final requests have read."""
 
 
 class Runner:
@@ -350,7 +355,7 @@ class Runner:
                 self._end_phase()
                 if self._is_healing:
                     return
-                if self.phase == PhaseName.WRITES:  # Let the main loop see `has_final_state`.
+                if self.phase in AFTER_FINAL:  # Let the main loop see `has_final_state`.
                     self._wait_until = now
                     return
 
@@ -364,7 +369,7 @@ class Runner:
             self._phases.clear()
         if self._incidents.lost_hosts or self._recovery.first_failure() is not None:
             # Liveness has failed or cannot be checked, so test it no further.
-            self._phases[:] = [phase for phase in self._phases if phase.name not in (PhaseName.AWAY, PhaseName.WRITES)]
+            self._phases[:] = [phase for phase in self._phases if phase.name not in (PhaseName.AWAY, *AFTER_FINAL)]
         # Skip a phase that `follows` a fault which never started.
         while self._phases and self._phases[0].follows not in (None, *self._faults.units):
             del self._phases[0]
@@ -375,7 +380,7 @@ class Runner:
             self._outbox.append(Inject(self._phases[0].away))
         if self.phase == PhaseName.FINAL:
             self._first_final = self._pool.invoked_count
-        if self.phase == PhaseName.WRITES:
+        if self.phase in AFTER_FINAL and self._first_final_write is None:
             self._first_final_write = self._pool.invoked_count
 
     def _end_phase(self) -> None:

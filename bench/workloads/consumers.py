@@ -9,7 +9,7 @@ each invocation and completion.
 """
 
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from itertools import count
 from random import Random
 from typing import Any, Final, cast
@@ -40,6 +40,7 @@ class Consumers:
         self._next_offsets: dict[tuple[int, Value], int] = defaultdict(int)
         """The next offset for each (client, log)."""
         self._uncommitted: dict[int, tuple[tuple[Value, int], ...]] = {}
+        self._last_commit: tuple[tuple[Value, int], ...] = ()
         self._sent: dict[Value, Value] = {}  # the log of each acknowledged message
         self._received: set[Value] = set()
 
@@ -68,6 +69,16 @@ class Consumers:
         """The client's next read of some logs."""
         return Request("poll", input=tuple((log, self._next_offsets[thread, log]) for log in logs), thread=thread)
 
+    def probes(self) -> tuple[Callable[[], Request], ...]:
+        """One request of each type. The commit repeats the latest one, so its offsets exist."""
+        log = self.keys[0]
+        return (
+            lambda: self.send(log),
+            lambda: Request("poll", input=((log, 0),)),
+            lambda: Request("commit", input=self._last_commit),
+            lambda: Request("committed", input=(log,)),
+        )
+
     def rewind(self, thread: int) -> None:
         """Have the client read all logs from the beginning."""
         self._next_offsets.update({(thread, key): 0 for key in self.keys})
@@ -94,6 +105,7 @@ class Consumers:
             self._received |= {message for _, records in results_by_log(completion) for _, message in records}
             self._next_offsets.update({(thread, log): offset + 1 for log, offset in last.items()})
             self._uncommitted[thread] = tuple(last.items())
+            self._last_commit = self._uncommitted[thread] or self._last_commit
 
 
 def results_by_log(completion: Completion) -> Sequence[tuple[Value, Any]]:

@@ -76,7 +76,7 @@ def spread(test: Test, random: random.Random, add: Callable[[], Request], parts:
     if not is_maelstrom(test.system):
         return _for_database(test, calls) or calls
     mixed = RandomThread(random, Mix(random, (1, Repeat(add)), (1, Repeat(read))))
-    return replace(calls, faults=mixed, probes=(), settle=settle_time_ns(test.options))
+    return replace(calls, faults=mixed, probes=(), settle=settle_time_ns(test.options), _last_probes=calls.probes[:1])
 
 
 def _for_database(test: Test, calls: Calls) -> Calls | None:

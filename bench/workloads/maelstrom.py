@@ -73,7 +73,8 @@ def echoes(test: Test, random: random.Random) -> Calls:
 def consumers(test: Test, random: random.Random) -> Calls:
     """Send and consume messages. Finally every client reads all logs."""
     read = Consumers(key_names(test), random)
-    return Calls(faults=read, probes=(), final=CatchUp(read), settle=settle_time_ns(test.options), write_to=read.send)
+    settle = settle_time_ns(test.options)
+    return Calls(read, probes=(), final=CatchUp(read), settle=settle, write_to=read.send, _last_probes=read.probes())
 
 
 ECHO = replace(

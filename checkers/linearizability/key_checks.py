@@ -19,10 +19,11 @@ from time import process_time
 
 from msgspec import structs
 
-from splitbrain.errors import HistoryError, UsageError
+from splitbrain.errors import HistoryError, SplitbrainError, UsageError
 from splitbrain.histories.column_functions import distinct, rows_with
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
+from splitbrain.histories.time_limit import OutOfTimeError
 from splitbrain.support.cores import cores
 from splitbrain.support.garbage_collection import without_collector
 from splitbrain.support.memory_limit import has_memory_limit
@@ -118,6 +119,7 @@ def key_verdict_stages(
 
 _UNTRIED = EngineResult(Validity.UNKNOWN, reason="the time limit was reached", limit=StopReason.TIME, engine="zones")
 """The result for objects that were not checked before the time limit."""
+_MODEL_FAILED = EngineResult(Validity.UNKNOWN, reason="the model raised an exception", engine="zones")
 
 
 def _quick_pass(
@@ -127,8 +129,12 @@ def _quick_pass(
     clock: Deadline,
     engine: str | None,
 ) -> dict[Value, EngineResult]:
-    """Check each object with a small budget, so that a hard object cannot hide a violation in another."""
+    """Check each object with a small budget, so that a hard object cannot hide a violation in another.
+
+    Neither can an error in the model: it is raised only if no object is invalid.
+    """
     results: dict[Value, EngineResult] = {}
+    errors: list[BaseException] = []
     for key, operations in relevant_by_key.items():
         if key in columnar.invalid:  # A register, as (result, columns).
             results[key] = columnar.invalid[key][0]
@@ -144,7 +150,15 @@ def _quick_pass(
         if remaining.configurations is not None:
             limit = min(limit, remaining.configurations)
         budget = replace(remaining, configurations=limit)
-        results[key] = _decide_key(model, key, operations, budget, engine)
+        try:
+            results[key] = _decide_key(model, key, operations, budget, engine)
+        except (SplitbrainError, OutOfTimeError, MemoryError):
+            raise
+        except (Exception, SystemExit) as error:
+            errors.append(error)
+            results[key] = _MODEL_FAILED
+    if errors and all(result.validity is not Validity.INVALID for result in results.values()):
+        raise errors[0]
     return results
 
 
@@ -158,7 +172,7 @@ def _from_conflicts(
     from .counterexample.find import from_conflicts, from_stale_read, from_stopped_search
 
     for key, result in results.items():
-        if result.validity is Validity.UNKNOWN and not clock.spent():
+        if result.validity is Validity.UNKNOWN and result is not _MODEL_FAILED and not clock.spent():
             proof = (
                 from_conflicts(model, objects[key], clock)
                 or from_stale_read(model, objects[key], clock)

@@ -11,8 +11,10 @@ from typing import Final
 
 from splitbrain.checkers.stats import MIN_INVOCATIONS
 from splitbrain.histories.operation import Operation
+from splitbrain.nemesis.family import PERMANENT
 from splitbrain.reports.formatting.text import pluralize
 from splitbrain.reports.model.origin import LIVENESS
+from splitbrain.support.lists import listed
 from splitbrain.systems.traits import has_verified_declaration
 
 from ..decision import Explanation, Observed
@@ -36,7 +38,7 @@ def missed_recovery(run: RunMetrics) -> Observed | None:
     has_recovered = summary.liveness.met and run.effective_faults
     sentences = (
         (STOPPED_SERVING, stopped_serving(run)),
-        (UNREAD_KEYS, failed_final_reads(run)),
+        (UNREAD_KEYS, failed_final_reads(run) or _unread_server(run)),
         (PARTLY_STOPPED_SERVING, "" if has_recovered else stopped_serving_one_kind(run)),
         (PARTLY_STOPPED_SERVING, "" if summary.liveness.met else _unserved_client(run)),
     )
@@ -85,6 +87,16 @@ def stopped_serving_one_kind(run: RunMetrics) -> str:
         if len(streak) >= MIN_INVOCATIONS and (not run.effective_faults or streak[-1].invoked >= run.faults_end):
             return f"the system stopped serving {f}{on_key}: none of the last {len(streak):,} succeeded; see its logs"
     return ""
+
+
+def _unread_server(run: RunMetrics) -> str:
+    """Every final read of one server failed. Some workloads name the server in the input of such a read."""
+    reads = [op for op in run.final_operations if op.f == "read" and op.key is None and isinstance(op.input, str)]
+    gone = {server for effect in run.finished.effects if effect.family in PERMANENT for server in effect.targets}
+    unread = {str(op.input) for op in reads} - {op.input for op in reads if op.outcome == "ok"} - gone
+    if not unread or run.finished.summary.liveness.met:
+        return ""
+    return f"no final read at {listed(sorted(unread))} succeeded: see the server logs"
 
 
 def _unserved_client(run: RunMetrics) -> str:

@@ -8,6 +8,8 @@ For example, a replicated register promises to recover within 10 s. `Recovery.ph
     final    The workload's final requests, such as a read of each key. A failed read must succeed within 10 s.
     writes   Each key that has not accepted a write since the last fault must accept one within 10 s.
 
+Maelstrom's workloads send their probes last, because an update could repair what the final reads should find.
+
 `Recovery.liveness` then gives the verdict. A client whose assigned server is gone is *stranded*, and need not succeed.
 If external servers serve no client for a whole bound, the verdict is known, and the runner skips the rest (`is_stuck`).
 
@@ -93,7 +95,8 @@ class Recovery:
         """How long the test programs of an application have taken."""
         self._test = test
         if self.promised is not None:  # Each of a client's servers gets probes.
-            calls = replace(calls, probes=calls.probes * servers_per_client(system, test.servers, test.clients))
+            rounds = servers_per_client(system, test.servers, test.clients)
+            calls = replace(calls, probes=calls.probes * rounds, _last_probes=calls._last_probes * rounds)
         self._calls = calls
         self._units = units
         self._extended_timeouts = extended_timeouts
@@ -131,7 +134,10 @@ class Recovery:
             key_reads=self._key_reads,
             keyed=self._keyed,
         )
-        self._has_probes = any(probes.values())
+        self._last_probes: Probes | None = None
+        if calls._last_probes and self.promised is not None and not test.requests:
+            self._last_probes = self._probes_for_each_client(dict.fromkeys(self._threads, calls._last_probes))
+        self._has_probes = any(probes.values()) or self._last_probes is not None
         self._probes = [self._probes_for_each_client(probes)]
         """The probes right after the heal. If these only read, the workload's own follow after the absences."""
         if reads:
@@ -197,6 +203,8 @@ class Recovery:
             phases.append(
                 Phase(PhaseName.WRITES, writes, writes.deadline, renews_sessions=lambda: writes.probes.uses_all_clients)
             )
+        if self._last_probes is not None:
+            phases.append(Phase(PhaseName.LAST_PROBES, self._last_probes, self._last_probes.deadline))
         return phases
 
     def plan_final_writes(self) -> bool:
@@ -249,7 +257,7 @@ class Recovery:
             sentence = self._extended_timeouts.describe_failure(self.bound)
             since = self._extended_timeouts.first_timed_out.time
             reason = f"pending {self._extended_timeouts.first_timed_out.f}"
-        elif probes := next((candidate for candidate in self._probes if candidate.missed), None):
+        elif probes := next((each for each in (*self._probes, self._last_probes) if each and each.missed), None):
             sentence, *notes = *probes.missed, *self._hints(probes)
             since = probes.since
             reason = probes.reason

@@ -7,7 +7,7 @@ The run continues at their first success. Faults that are active meanwhile end a
 A fault during a short restart is a good test, so the run waits only after some time without a success:
 
     after                                                      it waits
-    the first start, or the restart of most of a slow system   almost at once
+    the first start, or a restart that stops a slow system     almost at once
     any other restart                                          after `patience` without faults
 
 A system is *slow* if one of its starts has taken longer than that `patience`.
@@ -37,17 +37,18 @@ class StartupWait:
 
     Args:
         length: The planned length of the fault phase.
-        failover: The declared failover time, or 0. An election of that length is no slow start.
-        limit: The longest wait. A system that exceeds it may be stuck, so the run then continues and never waits again.
+        failover: As in `FaultModel`. An election of that length is no slow start. With 0, any server may be essential.
+        limit: The longest wait for one start. The system may then be stuck, so the run continues and never waits again.
     """
 
-    def __init__(self, servers: int, length: int, failover: int, limit: int) -> None:
+    def __init__(self, servers: int, length: int, failover: int | None, limit: int) -> None:
         self.total = 0
         """The duration of all waits so far."""
         self.since: int | None = None
         """When the current wait began."""
-        self._servers = servers
-        self._patience = max(MIN_PATIENCE_NS, int(length * PATIENCE_SHARE), 2 * failover)
+        self._essential_count = 1 if failover == 0 else (servers + 1) // 2
+        """How many starting servers can stop the whole system."""
+        self._patience = max(MIN_PATIENCE_NS, int(length * PATIENCE_SHARE), 2 * (failover or 0))
         self._brief_patience = int(length * BRIEF_PATIENCE_SHARE)
         self._limit = limit
         self._now = 0
@@ -57,6 +58,7 @@ class StartupWait:
         self._has_served = False
         # These describe the start that no success has followed yet.
         self._started_at: int | None = 0
+        self._last_restart_at = 0
         self._restarted: set[str] = set()
         self._time_without_faults = 0
 
@@ -89,9 +91,8 @@ class StartupWait:
         if self._is_over or self._started_at is None:
             return None
         if self.since is not None:
-            return self.since + self._limit
-        has_restarted_most = 2 * len(self._restarted) >= self._servers
-        if not self._has_served or (self._is_slow and has_restarted_most):
+            return max(self.since, self._last_restart_at) + self._limit
+        if not self._has_served or (self._is_slow and len(self._restarted) >= self._essential_count):
             return self._started_at + self._brief_patience
         return None if self._active else self._now + max(0, self._patience - self._time_without_faults)
 
@@ -105,6 +106,7 @@ class StartupWait:
         if unit is None or unit.fault.family not in KILLS or not unit.nodes:
             return
         self._restarted.update(unit.nodes)
+        self._last_restart_at = self._now
         if self._started_at is None:
             self._started_at = self._now
 

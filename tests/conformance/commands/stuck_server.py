@@ -1,6 +1,7 @@
 """A server that may stop serving, as a store or a Maelstrom node: python stuck_server.py DEFECT SHARE [ADDRESS NAME].
 
-In `SHARE` of the runs, it stops after a few requests: wholly, on its second node, or for reads of one key.
+In `SHARE` of the runs, it stops after a few requests: wholly, on one node, for one node's updates, or for
+reads of one key.
 """
 
 import asyncio
@@ -24,6 +25,8 @@ class Replica:
             return False
         if self.defect == "key":  # The probes use the first keys, so only a final read finds this one.
             return f == "read" and str(key) in ("k19", "19")
+        if self.defect == "updates":
+            return f == "add" and self.name == "n1"
         return self.defect == "whole" or self.name in ("s2", "n2")
 
     def execute(self, f, key, value):
@@ -46,17 +49,27 @@ async def serve(replica, address, port):
 
 
 def serve_maelstrom(defect, is_unlucky):
-    replica = None
+    replica, nodes = None, ()
     for line in sys.stdin:
         message = json.loads(line)
         body, node = message["body"], message["dest"]
         f, key = body["type"], body.get("key")
+        nodes = body.get("node_ids", nodes)
+        if f == "gossip":
+            replica.values[body["element"]] = True
+            continue
         reply = {"type": f"{f}_ok", "in_reply_to": body["msg_id"]}
         replica = replica or Replica(defect, is_unlucky, node)
         if f != "init" and replica.is_stuck(f, key):
             continue
         if defect == "follower" and f != "init" and node != "n0":
             reply |= {"type": "error", "code": 11}
+        elif f == "add":
+            replica.values[body["element"]] = True
+            for peer in nodes:
+                send(node, peer, {"type": "gossip", "element": body["element"]})
+        elif f == "read" and key is None:
+            reply["value"] = list(replica.values)
         elif f == "generate":
             reply["id"] = replica.execute(f, key, None)
         elif f in ("read", "cas") and key not in replica.values:
@@ -67,8 +80,12 @@ def serve_maelstrom(defect, is_unlucky):
             reply |= {"type": "error", "code": 22}
         elif f != "init":
             replica.values[key] = body["to" if f == "cas" else "value"]
-        sys.stdout.write(json.dumps({"src": node, "dest": message["src"], "body": reply}) + "\n")
-        sys.stdout.flush()
+        send(node, message["src"], reply)
+
+
+def send(source, destination, body):
+    sys.stdout.write(json.dumps({"src": source, "dest": destination, "body": body}) + "\n")
+    sys.stdout.flush()
 
 
 if __name__ == "__main__":

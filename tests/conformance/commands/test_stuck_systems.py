@@ -103,3 +103,10 @@ def test_a_silent_maelstrom_node_fails_even_if_one_client_serves_several(defect)
 
 def test_maelstrom_nodes_that_reject_requests_as_followers_pass():
     assert run(**maelstrom("follower", 0), servers=3, operations=40, faults="none", seed=1).grade == "valid"
+
+
+@pytest.mark.parametrize(("share", "found_by"), [(0, ()), (1, ("liveness",))])
+def test_each_node_of_a_maelstrom_set_must_accept_updates_again(share, found_by):
+    arguments = {**maelstrom("updates", share), "workload": "g_set", "servers": 2, "operations": 20}
+    result = run(**arguments, faults="none", seed=1)
+    assert (result.found_by, bool(result)) == (found_by, not found_by)

@@ -12,7 +12,7 @@ LENGTH = 12 * SECOND
 PATIENCE, BRIEF = LENGTH // 6, LENGTH // 50
 
 
-def serving(servers, first_start=0, failover=0):
+def serving(servers, first_start=0, failover=None):
     wait = StartupWait(servers, LENGTH, failover, limit=30 * SECOND)
     wait.begin(0, first_start)
     wait.succeeded()
@@ -28,7 +28,8 @@ def inject(wait, family, nodes, unit=0):
     [
         (1, 0, 0, "kill", PATIENCE),
         (1, PATIENCE, 0, "kill", BRIEF),
-        (3, PATIENCE, 0, "kill", PATIENCE),  # The other two may serve.
+        (3, PATIENCE, None, "kill", PATIENCE),  # The other two may serve.
+        (3, PATIENCE, 0, "kill", BRIEF),  # It may be the only primary.
         (1, PATIENCE, 5 * SECOND, "kill", 10 * SECOND),
         (1, PATIENCE, 0, "pause", None),
     ],
