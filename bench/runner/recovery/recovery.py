@@ -135,7 +135,7 @@ class Recovery:
             keyed=self._keyed,
         )
         self._last_probes: Probes | None = None
-        if calls._last_probes and self.promised is not None and not test.requests:
+        if calls._last_probes and test.rules.requires_recovery and self.promised is not None and not test.requests:
             self._last_probes = self._probes_for_each_client(dict.fromkeys(self._threads, calls._last_probes))
         self._has_probes = any(probes.values()) or self._last_probes is not None
         self._probes = [self._probes_for_each_client(probes)]

@@ -84,7 +84,7 @@ TABLE = {
     "causal_broadcast": (types.SET,           INVALID,    INVALID,    LIVENESS,   INVALID,    IDEMPOTENT, LIVENESS),
     "queue":            (types.QUEUE,         INVALID,    INVALID,    LIVENESS,   REDELIVERY, REDELIVERY, UNKNOWN),
     "kafka":            (types.LOGS,          INVALID,    INVALID,    LIVENESS,   INVALID,    INVALID,    LIVENESS),
-    "maelstrom_kafka":  (types.batched_logs,  INVALID,    INVALID,    LIVENESS,   INVALID,    INVALID,    UNKNOWN),
+    "maelstrom_kafka":  (types.batched_logs,  INVALID,    INVALID,    LIVENESS,   INVALID,    INVALID,    LIVENESS),
     "watch":            (types.change_stream, INVALID,    INVALID,    LIVENESS,   INVALID,    INVALID,    UNKNOWN),
     "unique_ids":       (types.IDS,           INVALID,    INVALID,    LIVENESS,   INVALID,    GAP,        NO_READS),
     "ping":             (types.ECHO,          NO_DATA,    NO_DATA,    NO_DATA,    NO_DATA,    NO_DATA,    NO_DATA),
@@ -117,7 +117,7 @@ EXPECTED["unique_ids", LostDataAndOneTimeout] = NO_READS
 # These defects affect only the updates after the faults, so each client's probes must write, and be read back.
 EXPECTED |= {(workload, ReadOnlyReplica): EXPECTED[workload, ReadOnlyKey] for workload in TABLE}
 EXPECTED |= {(workload, DiscardedUpdates): EXPECTED[workload, LostData] for workload in TABLE}
-EXPECTED["maelstrom_kafka", ReadOnlyReplica] = EXPECTED["maelstrom_kafka", DiscardedUpdates] = NO_PROBES
+EXPECTED["maelstrom_kafka", DiscardedUpdates] = NO_PROBES
 
 # Final reads that differ are inconclusive if the update that timed out may have taken effect between them.
 READ_AT_EVERY_SERVER = (
