@@ -1,5 +1,6 @@
 """Tracks what the running command has found and printed, so that an error can end it with the right code and output."""
 
+import sys
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Final
@@ -42,7 +43,8 @@ class CommandState:
 
         with INTERRUPTS.deferred():
             self.owes_json = False
-            click.echo(printable_json(encoded).encode())
+            text = printable_json(encoded)
+            click.echo(text.encode() if hasattr(sys.stdout, "buffer") else text)  # UTF-8, whatever the locale
 
     def finish(self, code: int) -> int:
         """Print an object of the kind `error` if the command failed before it printed its own. Return `code`."""

@@ -93,14 +93,17 @@ def unmet_service(served_then: int, with_recorded_faults: Sequence[RunCounts], r
     return f"only {served_now:,} of its requests are served after the faults, against {served_then:,} in the failed run"
 
 
-def stored_service(needs: Iterable[str]) -> int:
-    """The failed run's `RunCounts.served_after_faults`, or 0 if it was not stored. Raises UsageError if malformed."""
+def stored_service(needs: Iterable[str], *, is_comparable: bool = True) -> int:
+    """The failed run's `RunCounts.served_after_faults`, or 0 if it was not stored. Raises UsageError if malformed.
+
+    After an ignored failure, a smaller control run may stand in for the recorded one. One success is then enough.
+    """
     for need in needs:
         if need.startswith(SERVED_AFTER_FAULTS):
             number = need.removeprefix(SERVED_AFTER_FAULTS)
             if not number.isdecimal():
                 raise UsageError(f"needs has {need!r}: expected a number, as in {SERVED_AFTER_FAULTS}10")
-            return int(number)
+            return int(number) if is_comparable else min(1, int(number))
     return 0
 
 
@@ -123,7 +126,7 @@ def further_chances(results: Sequence[RunResult], run: Run, needs: Collection[st
 def _unmet_service(results: Sequence[RunResult], needs: Collection[str]) -> str:
     """A shrunk test needs a success after its faults if a request is open then. Its whole workload may provide that."""
     recorded = results[0]
-    served_then = stored_service(needs)
+    served_then = stored_service(needs, is_comparable=not recorded.record.ignored)
     with_recorded_faults = [recorded]
     if is_reduced(recorded.test):
         whole = (each for each in results if not is_reduced(each.test))

@@ -301,6 +301,10 @@ class FaultPhase:
         return self.controller.wake(now, wake)
 
     @property
+    def slow_starts(self) -> tuple[tuple[int, int], ...]:
+        return () if self._startup is None else tuple(self._startup.slow_starts)
+
+    @property
     def unreached_faults(self) -> frozenset[int]:
         """The ids of the faults that the run did not reach, or whose trigger never fired."""
         return frozenset({*self._unreached, *self._not_due_yet()} - self.units.keys())

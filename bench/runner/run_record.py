@@ -107,7 +107,11 @@ def record_of(
         waited=summary.waited,
         started_at=summary.started_at,
         warmed_at=summary.warmed_at,
-        tested=replace(metrics.tested, unrecovered=sum(map(_is_excused_outage, observed))),
+        tested=replace(
+            metrics.tested,
+            unrecovered=sum(map(_is_excused_outage, observed)),
+            ignored_errors=sum(each.count for each in run.runtime.ignored_errors),
+        ),
         objection=(objection.grade, objection.sentence) if objection else None,
         assertions=run.runtime.assertions,
         place=describe_fault_sequence(summary.changes) if has_failed else "",

@@ -223,6 +223,7 @@ class Runner:
             lost=tuple(self._incidents.lost_hosts),
             crashes=tuple(self._incidents.crashes),
             waited=self._faults.clock.waited,
+            slow_starts=self._faults.slow_starts,
             started_at=self._started_at,
             warmed_at=self._warmed_at,
             has_extra_warm_up=bool(self._warmed_at and self._warm_up and self._warm_up.is_extra),

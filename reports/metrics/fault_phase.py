@@ -11,6 +11,7 @@ from typing import Final
 from msgspec import Struct
 
 from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.family import PERMANENT, UNDISTURBING
 from splitbrain.nemesis.fault import Effect
 
@@ -57,14 +58,16 @@ def fault_phase_end(history: History, healed_at: int) -> int:
     return min(healed_at, last + 1)
 
 
-def count_by_slice(history: History, effects: Iterable[Effect], healed_at: int | None) -> SliceCounts | None:
+def count_by_slice(
+    history: History, effects: Iterable[Effect], healed_at: int | None, slow_starts: Sequence[tuple[int, int]] = ()
+) -> SliceCounts | None:
     """Count the operations in each slice. Return None if no fault began, or if fault injection never ended."""
     # `patient-clients` only extends the clients' timeouts, from the start of the run.
     disturbing = (effect for effect in effects if effect.family not in UNDISTURBING)
     first = min((effect.started for effect in disturbing if effect.started is not None), default=None)
     if first is None or healed_at is None or first >= healed_at:
         return None
-    operations = [operation for operation in history.operations if operation.invoked < healed_at]
+    operations = [op for op in without_slow_starts(history.operations, slow_starts) if op.invoked < healed_at]
     end = max(first + 1, fault_phase_end(history, healed_at))
     invoked, succeeded = [0] * SLICE_COUNT, [0] * SLICE_COUNT
     for operation in operations:
@@ -74,6 +77,15 @@ def count_by_slice(history: History, effects: Iterable[Effect], healed_at: int |
         if operation.outcome == "ok" and completed is not None and first <= completed < end:
             succeeded[(completed - first) * SLICE_COUNT // (end - first)] += 1
     return SliceCounts(tuple(invoked), tuple(succeeded))
+
+
+def without_slow_starts(operations: Sequence[Operation], periods: Sequence[tuple[int, int]]) -> Sequence[Operation]:
+    """Drop the unsuccessful operations that were invoked while the run waited for its servers."""
+    if not periods:
+        return operations
+    return [
+        op for op in operations if op.outcome == "ok" or not any(start <= op.invoked < end for start, end in periods)
+    ]
 
 
 def fault_activity(effects: Iterable[Effect], last: int, first: int = 0) -> tuple[int, int]:

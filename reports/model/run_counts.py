@@ -51,6 +51,8 @@ class RunCounts(msgspec.Struct, frozen=True, kw_only=True):
     """Operations that succeeded, or were rightly refused, after the last fault had ended. 0 if none succeeded."""
     unrecovered: int = 0
     """Runs that did not recover, which their declaration permits."""
+    ignored_errors: int = 0
+    """Uncaught errors of servers that do not count as a crash."""
 
     def __add__(self, other: "RunCounts") -> "RunCounts":
         return RunCounts(
@@ -71,6 +73,7 @@ class RunCounts(msgspec.Struct, frozen=True, kw_only=True):
             warm_up_succeeded=self.warm_up_succeeded + other.warm_up_succeeded,
             served_after_faults=self.served_after_faults + other.served_after_faults,
             unrecovered=self.unrecovered + other.unrecovered,
+            ignored_errors=self.ignored_errors + other.ignored_errors,
         )
 
     @property

@@ -110,7 +110,9 @@ class FailureTracker:
         recorded = sum((tested for purpose, tested in counts if purpose == "example"), RunCounts())
         runs = [tested for _, tested in counts]
         needs = example.needs or ()
-        problem = unmet_stored_need(needs, recorded, runs) or unmet_service(stored_service(needs), [recorded], runs)
+        is_comparable = not any(each.ignored for each in self.reruns if each.of == example.key)
+        served_then = stored_service(needs, is_comparable=is_comparable)
+        problem = unmet_stored_need(needs, recorded, runs) or unmet_service(served_then, [recorded], runs)
         return bool(runs and problem)
 
     def with_reruns(self) -> TrackedFailure:

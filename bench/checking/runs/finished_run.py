@@ -35,6 +35,8 @@ class RunnerSummary:
     crashes: tuple[Crash, ...] = ()
     waited: int = 0
     """For how long faults waited until clients were served again (nanoseconds)."""
+    slow_starts: tuple[tuple[int, int], ...] = ()
+    """The periods in which the run waited for its servers to start. Errors in them are expected."""
     started_at: int = 0
     warmed_at: int = 0  # the end of the warm-up, if there was one
     has_extra_warm_up: bool = False

@@ -18,7 +18,7 @@ from splitbrain.nemesis.display import format_fault_detail
 from splitbrain.nemesis.effects import none_had_effect
 from splitbrain.nemesis.fault import Effect, Fault, Trigger
 from splitbrain.reports.formatting.text import duration, pluralize
-from splitbrain.reports.metrics.fault_phase import SLICE_COUNT, count_by_slice
+from splitbrain.reports.metrics.fault_phase import SLICE_COUNT, count_by_slice, without_slow_starts
 from splitbrain.reports.model.reason_codes import UNREAD_SERVERS, InconclusiveReason
 from splitbrain.reports.model.record import Grade
 from splitbrain.systems.traits import has_compound_operations, has_verified_declaration, serves_during_faults
@@ -62,7 +62,11 @@ def inconclusive_reasons(run: RunMetrics) -> list[InconclusiveReason]:
 
 
 def ineffective_faults_reason(
-    history: History, plan: Sequence[Fault], effects: Sequence[Effect], healed_at: int | None = None
+    history: History,
+    plan: Sequence[Fault],
+    effects: Sequence[Effect],
+    healed_at: int | None = None,
+    slow_starts: Sequence[tuple[int, int]] = (),
 ) -> InconclusiveReason | None:
     """Return a reason if the faults had no effect or almost nothing succeeded under them, and otherwise None.
 
@@ -77,7 +81,7 @@ def ineffective_faults_reason(
         return InconclusiveReason(sentence, "no-fault-effect", "inert")
 
     # Divide the fault phase into equal time slices. A tenth of those with an operation must have a success.
-    under_faults = count_by_slice(history, effects, healed_at)
+    under_faults = count_by_slice(history, effects, healed_at, slow_starts)
     if under_faults is None or not under_faults.is_barely_served:
         return None
     sentence = (
@@ -92,7 +96,10 @@ def _reasons(run: RunMetrics) -> Iterator[InconclusiveReason]:
     healed_at = finished.summary.healed_at
     must_serve = serves_during_faults(run.system.fault_model)
     must_serve_until = healed_at if must_serve else None  # None disables the rule on success under faults.
-    if fault_reason := ineffective_faults_reason(finished.history, finished.faults, finished.effects, must_serve_until):
+    fault_reason = ineffective_faults_reason(
+        finished.history, finished.faults, finished.effects, must_serve_until, finished.summary.slow_starts
+    )
+    if fault_reason:
         yield fault_reason
     if healed_at is None or run.has_fixed_requests:
         return
@@ -142,7 +149,8 @@ def no_write_before_recovery(run: RunMetrics) -> str:
 
 def few_successes(run: RunMetrics) -> str:
     """Less than a tenth of the operations succeeded before the heal."""
-    before_heal = [op for op in run.operations if op.invoked < run.faults_end]
+    operations = without_slow_starts(run.operations, run.finished.summary.slow_starts)
+    before_heal = [op for op in operations if op.invoked < run.faults_end]
     succeeded = sum(op.outcome == "ok" for op in before_heal)
     if len(before_heal) < MIN_INVOCATIONS or 10 * succeeded >= len(before_heal):
         return ""

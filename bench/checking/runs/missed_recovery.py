@@ -34,6 +34,8 @@ def missed_recovery(run: RunMetrics) -> Observed | None:
     was_possible = summary.healed_at is not None and summary.liveness_clients and not summary.lost
     if not (is_checked_here and was_possible) or run.finished.interrupted:
         return None
+    if run.finished.ambiguous_response:  # The store may have served its clients. That question blocks a pass anyway.
+        return None
     # If the probes have passed, the faults explain an earlier streak of errors.
     has_recovered = summary.liveness.met and run.effective_faults
     sentences = (

@@ -23,10 +23,11 @@ from ...definition.generators import Context, Generator, Request, Step, Update, 
 
 OUTAGE_CAUSES: Final = frozenset(BLOCKING).difference(PERMANENT)
 """The fault types that can explain a time without service. Below, "without faults" ignores the others."""
-MIN_PATIENCE_NS: Final = 500 * MILLISECOND
 PATIENCE_SHARE: Final = 1 / 6
 BRIEF_PATIENCE_SHARE: Final = 1 / 50
-"""The two delays before a wait, as shares of the fault phase."""
+MIN_PATIENCE_NS: Final = 500 * MILLISECOND
+MIN_BRIEF_PATIENCE_NS: Final = 100 * MILLISECOND
+"""The two delays before a wait, as shares of the fault phase, and their minimums."""
 MIN_PAUSE_NS: Final = 50 * MILLISECOND
 MAX_PAUSE_NS: Final = SECOND
 """The range of the pause between two requests of a wait."""
@@ -44,12 +45,14 @@ class StartupWait:
     def __init__(self, servers: int, length: int, failover: int | None, limit: int) -> None:
         self.total = 0
         """The duration of all waits so far."""
+        self.slow_starts: list[tuple[int, int]] = []
+        """For each wait that ended with a success, the time of the server's start and of that success."""
         self.since: int | None = None
         """When the current wait began."""
         self._essential_count = 1 if failover == 0 else (servers + 1) // 2
         """How many starting servers can stop the whole system."""
         self._patience = max(MIN_PATIENCE_NS, int(length * PATIENCE_SHARE), 2 * (failover or 0))
-        self._brief_patience = int(length * BRIEF_PATIENCE_SHARE)
+        self._brief_patience = max(MIN_BRIEF_PATIENCE_NS, int(length * BRIEF_PATIENCE_SHARE))
         self._limit = limit
         self._now = 0
         self._active: dict[int, Unit] = {}
@@ -111,6 +114,8 @@ class StartupWait:
             self._started_at = self._now
 
     def succeeded(self) -> None:
+        if self.since is not None and self._started_at is not None:
+            self.slow_starts.append((self._started_at, self._now))
         self._is_slow |= self._time_without_faults >= self._patience
         self._has_served = True
         self.since = self._started_at = None

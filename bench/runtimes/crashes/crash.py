@@ -166,14 +166,14 @@ def error_and_tail_lines(log: Path, since: int = 0, framework: Framework | None 
 def first_errors(log: Path, since: int = 0) -> tuple[str, ...]:
     """Return the first error record and the first fatal record near a log's end, which a shutdown's output follows.
 
-    There are none if a stack trace or a failed assertion has ended the program.
+    If a stack trace or a failed assertion may have ended the program, only a fatal record after it is of interest.
     """
     lines = _read_last_lines(log, since) or []
     if erlang_exit := _erlang_exit(lines):
         return (erlang_exit[:MAX_TAIL_CHARS],)
     index = _last_error_index(lines)
     if index is not None and not _was_survived(lines, index):
-        return ()
+        return tuple(line.strip()[:MAX_TAIL_CHARS] for line in lines[index + 1 :] if FATAL_LEVEL.search(line))[:1]
     records = [line.strip() for line in lines if not _FRAME.match(line)][-_LONG_SHUTDOWN_LINES:]
     firsts = [next(filter(level.search, records), "") for level in (_ERROR_LEVEL, FATAL_LEVEL)]
     return tuple(dict.fromkeys(record[:MAX_TAIL_CHARS] for record in records if record in firsts))

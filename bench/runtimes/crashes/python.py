@@ -19,7 +19,7 @@ HEADER: Final = re.compile(
     r"""|[^"']{1,200}?Exception in thread Thread-\d+(?: \(\S+\))?:$"""  # after another thread's unfinished line
 )
 ASYNCIO_HEADER: Final = re.compile(
-    r"""[^"']{0,200}?(?:Task exception was never retrieved$|Exception in callback \S"""
+    r"""[^"']{0,200}?(?:(?:Task|(?P<future>Future)) exception was never retrieved$|Exception in callback \S"""
     r"|Unhandled exception in client_connected_cb$|Fatal error: protocol\.\w+\(\) call failed\.$)"
 )
 """These go through `logging`, which may put a time or a level first."""
@@ -113,7 +113,9 @@ def parse_framework(header: re.Match[str], lines: Sequence[str]) -> Report | Non
 
 
 def parse_asyncio(header: re.Match[str], lines: Sequence[str]) -> Report | None:
-    return parse(header, lines) if lines and lines[0].startswith(_ASYNCIO_CONTEXT) else None
+    """The program itself may have failed a future whose waiter is gone, so that error may be a handled one."""
+    report = parse(header, lines) if lines and lines[0].startswith(_ASYNCIO_CONTEXT) else None
+    return replace(report, catcher=Catcher.UNKNOWN) if report and header["future"] else report
 
 
 def _report(chain: Sequence[_Raised]) -> Report | None:

@@ -256,6 +256,8 @@ class LogWatcher:
                 watched.abort_logged_at = circumstances.read_at
             is_known = any(_matches(pattern, report, text) for pattern in watched.patterns.ignored)
             if reason := self._ignore_reason(watched, report, circumstances):
+                if source != _RUNTIME_SOURCE and _has_failing_line(watched.patterns, text):
+                    continue  # The match of `fail_on_log` is a report of its own, which counts.
                 self._ignored.add(watched.name, report, reason, source)
                 if needs_warning(report, reason) and not is_known:
                     self._ignored.warn(watched.name, report, reason)
@@ -320,6 +322,10 @@ class LogWatcher:
             log=(error_line.strip()[:MAX_TAIL_CHARS],),
             age=self._now() - circumstances.time,
         )
+
+
+def _has_failing_line(patterns: LogPatterns, text: str) -> bool:
+    return any(pattern.search(line) for pattern in patterns.failing for line in text.splitlines())
 
 
 def _matches(pattern: re.Pattern[str], report: Report, text: str) -> bool:

@@ -44,6 +44,7 @@ class NodeLogs:
             kind = kind_of(lines[-1], error_class=type(error).__name__)
             bare = Report("uncaught exception", lines[-1], error_kind=kind, catcher=Catcher.UNKNOWN)
             report = parse_traceback(lines) or bare
-            if not ASYNCIO_HEADER.match(message):  # For example, the program has failed a future whose waiter is gone.
+            header = ASYNCIO_HEADER.match(message)
+            if header is None or header["future"]:  # For example, the program has failed a future whose waiter is gone.
                 report = replace(report, catcher=Catcher.UNKNOWN)
             self._watcher.record(name, report, "\n".join((message, *lines)))

@@ -19,7 +19,7 @@ EARLIER = Sample(15.0, SECOND, 10, Activity(Counter({("n1", "n3"): 50_000}), Cou
 STALLED_SYSTEM = '''
 """Each run stands still until its watcher has finished, and each CPU reading is 10 s later."""
 import itertools
-from splitbrain.bench import slow_run
+from splitbrain.bench.pipeline import slow_run
 from splitbrain.bench.definition.catalogue import system as bundled
 
 system = bundled("ping_pong")

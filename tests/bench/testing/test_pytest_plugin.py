@@ -175,16 +175,16 @@ SKIPPING = """
 import unittest
 import pytest
 import splitbrain
-from splitbrain.bench.testing.seeds import inconclusive
+from splitbrain.bench.testing.seeds import SkippedRun
 
 def verify(proves):
     if not proves:
-        raise inconclusive("no fault had an effect")
+        raise SkippedRun("inconclusive: no fault had an effect", "inert", "no-fault-effect").as_exception()
 
 @pytest.mark.parametrize("good", [-1, 1])
 @splitbrain.seeds(3)
 def test_store(seed, good):
-    verify(seed == good)
+    verify(0 < good <= seed)
 
 @splitbrain.seeds(3)
 def test_without_its_database(seed):
@@ -197,7 +197,7 @@ class TestCase(unittest.TestCase):
 
     @splitbrain.seeds(3)
     def test_last(self, seed):
-        verify(seed == 2)
+        verify(seed != 2)
 """
 
 

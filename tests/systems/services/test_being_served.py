@@ -49,7 +49,9 @@ def test_the_clients_of_a_crashed_server_need_not_be_served() -> None:
     [("stops_early", "few-successes"), ("stops_late", "stopped-serving"), ("seldom", "few-successes")],
 )
 def test_a_service_that_stops_answering_does_not_pass_without_faults(name: str, reason: str) -> None:
-    record = run(f"echo_services:{name}", seed=2, faults="none", operations=100, time="60s").record
+    options = {"seed": 2, "faults": "none", "operations": 100, "time": "60s"}
+    assert run(f"echo_services:{name}", **options).found_by == ("liveness",)
+    record = run(f"echo_services:{name}", **options, beyond_tolerance=True).record  # without the default bound
     assert record.grade == "vacuous"
     assert record.reason_code == reason
     assert name != "stops_early" or record.tested.succeeded == 4

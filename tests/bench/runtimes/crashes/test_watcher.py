@@ -240,3 +240,26 @@ def test_a_malformed_setting_is_a_usage_error(setting, value, problem):
         store("kvd", port=1, client=Http(write="PUT /{key} {value}", read="GET /{key}"), **{setting: value})
     with pytest.raises(UsageError, match=f"^Mine.{setting}.*{problem}.*$"):
         external("mine", "", type("Mine", (Adapter,), {setting: value})(), workloads=["register"])
+
+
+LOST_FUTURE = """\
+Future exception was never retrieved
+future: <Future finished exception=KeyError('quota')>
+Traceback (most recent call last):
+  File "/app/kv.py", line 4, in expire
+    del quotas[key]
+KeyError: 'quota'
+"""
+
+
+def test_the_exception_of_a_future_is_recorded(server):
+    server.write(LOST_FUTURE)
+    assert not server.settle()
+    assert [error.reason for error in server.watcher.ignored_errors] == ["maybe-handled"]
+
+
+def test_an_error_that_fail_on_log_matches_is_not_called_ignored(server):
+    server.watch(fail_on_log=["^KeyError"])
+    server.write(LOST_FUTURE)
+    assert len(server.settle()) == 1
+    assert not server.watcher.ignored_errors
