@@ -2,7 +2,6 @@
 
 import re
 from collections.abc import Collection, Sequence
-from contextlib import suppress
 from functools import partial
 from itertools import product
 from pathlib import Path
@@ -81,8 +80,8 @@ def command(
     needs = failed.tested.needs if failed.tested else ()
     plan = read_plan(path)
     tallies = [VersionTally(label) for label in tests]
-    is_interrupted = True
-    with suppress(KeyboardInterrupt):
+    is_interrupted = False
+    try:
         for attempt, tally in product(range(1, runs + 1), tallies):
             try:
                 assessment = _run(tests[tally.label], attempt, plan, runs_dir, budget)
@@ -101,7 +100,8 @@ def command(
                 raise KeyboardInterrupt
         for tally in tallies:
             _require_evidence(tally, checks, needs, runs_dir)
-        is_interrupted = False
+    except KeyboardInterrupt:
+        is_interrupted = True
     show(
         [
             Line(f"Runs that failed the check {' or '.join(checks)}:"),
@@ -134,9 +134,8 @@ def _require_evidence(tally: VersionTally, checks: Collection[str], needs: Seque
     if tally.has_failed or not tally.results:
         return
     results = tally.results.copy()
-    for result in further_chances(
-        tally.results.copy(), partial(run_controlled, run_first=run, runs_dir=runs_dir), needs
-    ):
+    run_further = partial(run_controlled, run_first=run, runs_dir=runs_dir)
+    for result in further_chances(tally.results, run_further, needs):
         results.append(result)
         if not permits_pass(result.record):
             tally.add(result, checks, is_passed=False)

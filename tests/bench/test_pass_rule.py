@@ -12,7 +12,7 @@ from splitbrain.bench.campaign.tracking.triage import Triage
 from splitbrain.bench.checking.runs.inconclusive import RULES
 from splitbrain.bench.cli.series import Series
 from splitbrain.bench.definition import catalogue
-from splitbrain.bench.exit_codes import INVALID, NOT_A_PASS, VALID
+from splitbrain.bench.exit_codes import BAD_INPUT, INVALID, NOT_A_PASS, VALID
 from splitbrain.reports.model import reason_codes
 from splitbrain.reports.model.pass_rule import TOLERATED, permits_pass
 
@@ -85,7 +85,7 @@ def test_one_inconclusive_run_in_a_campaign(fields, known, exit_code):
 
 @pytest.mark.parametrize(
     ("grade", "exit_code"),
-    [("timed out", NOT_A_PASS), ("died", NOT_A_PASS), ("not started", VALID), ("interrupted", VALID)],
+    [("timed out", NOT_A_PASS), ("died", NOT_A_PASS), ("not started", BAD_INPUT), ("interrupted", VALID)],
 )
 def test_a_rerun_without_a_verdict(grade, exit_code):
     tally = Tally()

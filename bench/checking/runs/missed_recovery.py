@@ -107,9 +107,13 @@ def _unserved_client(run: RunMetrics) -> str:
     first_success = min((op.completed or 0 for op in after_heal if op.outcome == "ok"), default=None)
     if first_success is None:
         return ""
+    bound = 0 if _declaration(run) else run.system.fault_model.liveness or 0
     for thread in run.finished.summary.liveness_clients:
         attempts = [op for op in after_heal if op.node == f"c{thread}"]
-        if len(attempts) > 1 and attempts[-1].invoked > first_success and not any(map(was_served, attempts)):
+        if len(attempts) < 2 or any(map(was_served, attempts)):
+            continue
+        last = attempts[-1]
+        if last.invoked > first_success and (last.completed or 0) - run.faults_end >= bound:
             failures = f"none of its last {len(attempts):,} operations succeeded"
             return f"the system stopped serving client c{thread}: {failures}; see the server logs"
     return ""

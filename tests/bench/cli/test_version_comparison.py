@@ -6,8 +6,10 @@ from types import SimpleNamespace
 import pytest
 
 from splitbrain.bench.campaign.grouping.versions import VersionTally, comparisons, fisher
+from splitbrain.bench.checking.command_result import result_of
 from splitbrain.bench.runtimes.adapters.programs import chosen_programs
 from splitbrain.errors import UsageError
+from splitbrain.reports.model.pass_rule import PlainOutcome
 from splitbrain.systems.database import Program
 
 
@@ -39,3 +41,18 @@ def test_either_program_of_an_upgrade_may_have_a_colon() -> None:
     for wrong in (sys.executable, f"{sys.executable}:", "./no.where:./nor:here", "other=a:b"):
         with pytest.raises(UsageError, match="--upgrade"):
             chosen_programs(programs, {}, wrong)
+
+
+@pytest.mark.parametrize(
+    ("grade", "code", "exit_code"),
+    [("inert", "no-fault-effect", 0), ("vacuous", "stopped-serving", 2), ("crashed", "", 1), ("not started", "", 254)],
+)
+def test_a_version_is_decided_like_a_series(grade, code, exit_code) -> None:
+    tally = VersionTally("3.5.1")
+    tally.add(SimpleNamespace(found_by=()), ["watch"], is_passed=True)
+    if grade == "not started":
+        tally.add_failed_start()
+    else:
+        result = SimpleNamespace(grade=grade, found_by=(), record=PlainOutcome(grade, code))
+        tally.add(result, ["watch"], is_passed=False)
+    assert result_of(tally.outcomes(0), "series").exit_code == exit_code
