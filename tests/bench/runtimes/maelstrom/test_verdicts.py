@@ -82,6 +82,7 @@ def test_acknowledgements_credited_to_the_wrong_peer_are_found(how: str, validit
         faults="partition",
         schedule=(cut,),
         timeout=250 * MILLISECOND,
+        options=(("settle", "0s"), ("liveness", "none")),  # The program does not support `cas`.
         directory=tmp_path / "run",
     )
     assert [verdict.validity for verdict in result.verdicts] == [validity]
