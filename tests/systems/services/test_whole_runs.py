@@ -10,7 +10,7 @@ import pytest
 import small_services
 from click.testing import CliRunner
 
-from splitbrain import ContractError, Fault, RunResult, Test, UsageError, run, service
+from splitbrain import ContractError, Fault, Request, RunResult, Test, UsageError, run, service
 from splitbrain.bench.cli import replay
 from splitbrain.bench.pipeline.run import Recording
 from splitbrain.bench.pipeline.run_settings import Annotations
@@ -76,7 +76,8 @@ def test_a_run_that_cannot_wait_for_a_service_gets_a_hint_about_ready() -> None:
 @pytest.mark.slow
 def test_a_trace_counts_time_from_readiness_and_omits_asyncio_variables(tmp_path: Path) -> None:
     kill = Fault(unit=0, family="kill", on="s1", at=10**8, lasts=10**8)
-    test = Test(system="small_services:late", seed=1, schedule=(kill,), operations=20, clients=1, keys=1, time="3s")
+    requests = (Request("write", "x", 1, at=0), Request("read", "x", at="2s"))
+    test = Test(system="small_services:late", seed=1, schedule=(kill,), requests=requests, clients=1, time="3s")
     record = run(
         test, tmp_path, recording=Recording((kill,), "", annotations=Annotations(minimal=True)), trials=False
     ).record

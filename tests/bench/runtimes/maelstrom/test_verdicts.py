@@ -56,6 +56,8 @@ def op(f: str, value: Value = None, key: Value = None) -> Invocation:
 
 
 TRANSACTION = op("txn", (("r", 1, None), ("w", 1, 3)))
+SHORT_BOUND = (("liveness", "200ms"),)
+"""For programs that never serve, so that their runs do not take the default 30 s."""
 
 # Programs
 
@@ -115,7 +117,7 @@ def test_transactions_take_effect_at_once(workload: str, how: str, grade: str) -
 @pytest.mark.slow
 @linux
 def test_responses_of_the_wrong_type_are_a_finding() -> None:
-    result = run_node("echo.py same", "echo", operations=5, timeout=100 * MILLISECOND)
+    result = run_node("echo.py same", "echo", operations=5, timeout=100 * MILLISECOND, options=SHORT_BOUND)
     assert result.record.grade == "invalid"
     assert 'the answer must be of type echo_ok, and has "echo"' in result.record.sentence
 
@@ -371,7 +373,7 @@ def test_unseen_messages_are_polled_again_for_a_while() -> None:
 @pytest.mark.slow
 @linux
 def test_an_unresponsive_node_is_reported_with_its_logged_error() -> None:
-    result = run_node("deaf.py", "echo", servers=1, operations=10, timeout=50 * MILLISECOND)
+    result = run_node("deaf.py", "echo", servers=1, operations=10, timeout=50 * MILLISECOND, options=SHORT_BOUND)
     [warning] = [each for each in result.record.warnings if "responded to none" in each]
     assert "requests, since " in warning
     assert warning.endswith("s: its log shows KeyError: 'node_id' (deaf.py:16)")
