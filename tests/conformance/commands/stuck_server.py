@@ -10,18 +10,21 @@ import random
 import sys
 
 SERVED_FIRST = 2
+WARM_UP = 20
+"""The requests that a single external server serves first. Stopping in the warm-up would be an error of the setup."""
 
 
 class Replica:
     """Issues ids or stores registers. Only the workload `unique_ids` uses several, so they need not communicate."""
 
-    def __init__(self, defect, is_unlucky, name):
+    def __init__(self, defect, is_unlucky, name, served_first=SERVED_FIRST):
+        self.served_first = served_first
         self.defect, self.is_unlucky, self.name = defect, is_unlucky, name
         self.values, self.count = {}, 0
 
     def is_stuck(self, f, key):
         self.count += 1
-        if not self.is_unlucky or self.count <= SERVED_FIRST:
+        if not self.is_unlucky or self.count <= self.served_first:
             return False
         if self.defect == "key":  # The probes use the first keys, so only a final read finds this one.
             return f == "read" and str(key) in ("k19", "19")
@@ -92,6 +95,7 @@ if __name__ == "__main__":
     defect, share, *address = sys.argv[1:]
     is_unlucky = random.random() < float(share)
     if address:
-        asyncio.run(serve(Replica(defect, is_unlucky, address[1]), address[0], 7000))
+        replica = Replica(defect, is_unlucky, address[1], WARM_UP if defect == "whole" else SERVED_FIRST)
+        asyncio.run(serve(replica, address[0], 7000))
     else:
         serve_maelstrom(defect, is_unlucky)

@@ -76,7 +76,7 @@ def test_a_run_that_cannot_wait_for_a_service_gets_a_hint_about_ready() -> None:
 @pytest.mark.slow
 def test_a_trace_counts_time_from_readiness_and_omits_asyncio_variables(tmp_path: Path) -> None:
     kill = Fault(unit=0, family="kill", on="s1", at=10**8, lasts=10**8)
-    requests = (Request("write", "x", 1, at=0), Request("read", "x", at="2s"))
+    requests = (Request("write", "x", 1, at=0), Request("read", "x", at="2s", new_client=True))
     test = Test(system="small_services:late", seed=1, schedule=(kill,), requests=requests, clients=1, time="3s")
     record = run(
         test, tmp_path, recording=Recording((kill,), "", annotations=Annotations(minimal=True)), trials=False
