@@ -24,23 +24,22 @@ from typing import TYPE_CHECKING
 __version__ = "0.12.0"
 
 if TYPE_CHECKING:
-    from splitbrain.bench.campaign.grouping.dataframe import campaign_results as campaign_results
-    from splitbrain.bench.checking.files.check import check as check
-    from splitbrain.bench.definition.generators import Generator as Generator
-    from splitbrain.bench.definition.generators import Mix as Mix
-    from splitbrain.bench.definition.generators import PerKey as PerKey
-    from splitbrain.bench.definition.generators import Repeat as Repeat
-    from splitbrain.bench.definition.generators import Request as Request
-    from splitbrain.bench.definition.test import Test as Test
-    from splitbrain.bench.definition.workload import Calls as Calls
-    from splitbrain.bench.definition.workload import Workload as Workload
-    from splitbrain.bench.pipeline.run import RunResult as RunResult
-    from splitbrain.bench.pipeline.run import run as run
-    from splitbrain.bench.recorder.recorder import Recorder as Recorder
-    from splitbrain.bench.runtimes.services.declare import service as service
-    from splitbrain.bench.testing.seeds import seeds as seeds
-    from splitbrain.bench.testing.verify import verify as verify
-
+    from .bench.campaign.grouping.dataframe import campaign_results as campaign_results
+    from .bench.checking.files.check import check as check
+    from .bench.definition.generators import Generator as Generator
+    from .bench.definition.generators import Mix as Mix
+    from .bench.definition.generators import PerKey as PerKey
+    from .bench.definition.generators import Repeat as Repeat
+    from .bench.definition.generators import Request as Request
+    from .bench.definition.test import Test as Test
+    from .bench.definition.workload import Calls as Calls
+    from .bench.definition.workload import Workload as Workload
+    from .bench.pipeline.run import RunResult as RunResult
+    from .bench.pipeline.run import run as run
+    from .bench.recorder.recorder import Recorder as Recorder
+    from .bench.runtimes.services.declare import service as service
+    from .bench.testing.seeds import seeds as seeds
+    from .bench.testing.verify import verify as verify
     from .checkers.checker import Budget as Budget
     from .checkers.checker import Checker as Checker
     from .checkers.linearizability import linearizable as linearizable

@@ -71,9 +71,8 @@ def _exceeded_quota(runs: Sequence[Runs], command: Literal["series", "campaign"]
         subject = pluralize(totals[test], "run") + (f" of {name}" if name else "")
         if not any(exit_code_for(each.outcome.grade) in (VALID, INVALID) for each in own_runs):
             return _without_verdict(own_runs, subject)
-        if inconclusive[test] > max(
-            1, share * totals[test]
-        ):  # A small test may have one, if other tests make up for it.
+        allowed = max(1, share * totals[test])  # A small test may have one, if other tests make up for it.
+        if inconclusive[test] > allowed:
             return f"too many runs are inconclusive ({inconclusive[test]:,} of {subject})"
     if inconclusive.total() > share * totals.total():
         return f"too many runs are inconclusive ({inconclusive.total():,} of {totals.total():,})"

@@ -125,9 +125,8 @@ class Runner:
         self._rates_bodies = test.rules.rates_bodies
         self._warm_up = None
         if system.database is not None:
-            from .startup.warm_up_choice import (
-                warm_up,  # It loads the protocols of `store()`, which Python nodes do not need.
-            )
+            # This module loads the protocols of `store()`, which Python nodes do not need.
+            from .startup.warm_up_choice import warm_up
 
             self._warm_up = warm_up(test, system, workload, calls, self._recovery.promised, self._exchanges)
         if self._warm_up is not None:

@@ -98,7 +98,7 @@ class RunCounts(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def needs(self) -> tuple[str, ...]:
-        """What a failed run achieved, and a fix must still achieve. A hang is no fix for a crash during a shutdown."""
+        """The progress of a failed run, which a fix must match. A hang is no fix for a crash during a shutdown."""
         needs = [name for name in self.episodes if name.startswith(ADMIN_PREFIX)]
         if self.shutdown_crashes:
             needs.append(CLEAN_SHUTDOWN)

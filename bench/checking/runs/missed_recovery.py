@@ -18,6 +18,7 @@ from splitbrain.support.lists import listed
 from splitbrain.systems.traits import has_verified_declaration
 
 from ..decision import Explanation, Observed
+from .replica_reads import names_server
 from .run_metrics import RunMetrics
 from .unread_keys import failed_final_reads
 from .writes import was_served
@@ -78,7 +79,10 @@ def stopped_serving_one_kind(run: RunMetrics) -> str:
     # The unserved operations since the last served one, under keys such as ("write", "") and ("write", " on key x").
     unserved: defaultdict[tuple[str, str], list[Operation]] = defaultdict(list)
     for op in run.operations:
-        for group in {(op.f, ""), (op.f, "" if op.key is None else f" on key {op.key}")}:
+        groups = [(op.f, "")]
+        if op.key is not None:
+            groups.append((op.f, f" on key {op.key}"))
+        for group in groups:
             if was_served(op):
                 unserved.pop(group, None)
             else:
@@ -93,7 +97,7 @@ def stopped_serving_one_kind(run: RunMetrics) -> str:
 
 def _unread_server(run: RunMetrics) -> str:
     """Every final read of one server failed. Some workloads name the server in the input of such a read."""
-    reads = [op for op in run.final_operations if op.f == "read" and op.key is None and isinstance(op.input, str)]
+    reads = [op for op in run.final_operations if names_server(op)]
     gone = {server for effect in run.finished.effects if effect.family in PERMANENT for server in effect.targets}
     unread = {str(op.input) for op in reads} - {op.input for op in reads if op.outcome == "ok"} - gone
     if not unread or run.finished.summary.liveness.met:

@@ -56,12 +56,16 @@ def too_few_readers(run: RunMetrics) -> str:
     return description if description and _lacks_clients(run) else ""
 
 
+def names_server(op: Operation) -> bool:
+    """The operation is a read whose input is a server, as in the final reads of a convergent set or counter."""
+    return op.f == "read" and isinstance(op.input, str) and op.key is None
+
+
 def _reads_each_replica(run: RunMetrics) -> bool:
     final = run.final_operations
     if not final or is_users(run.test.workload) or not servers_are_replicas(run.system.fault_model):
         return False
-    # The final reads of a convergent set or counter name their servers.
-    names_servers = all(op.f == "read" and isinstance(op.input, str) and op.key is None for op in final)
+    names_servers = all(map(names_server, final))
     return run.test.workload == STALE_READS or (names_servers and run.system.database is not None)
 
 

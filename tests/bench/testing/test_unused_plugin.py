@@ -23,7 +23,7 @@ ALLOWED_MODULES = {
     "splitbrain.support",
     "splitbrain.support.module_path",
 }
-"""All that the plug-in may add to `sys.modules`. Even a standard module could take the name of a project's file."""
+"""The only modules that the plug-in may import. Even a standard module could take the name of a project's file."""
 
 REPORT_MODULES = """
 import json, sys
