@@ -11,8 +11,8 @@ from msgspec import Struct
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Outcome, Value
 from splitbrain.nemesis.fault import Fault, Unit
-from splitbrain.nemesis.injection.crash_point_selector import CrashPointSelector
 from splitbrain.nemesis.injection.packet_count import PacketCount
+from splitbrain.nemesis.injection.point_selector import PointSelector
 from splitbrain.nemesis.injection.thread_suspender import ThreadSuspender
 from splitbrain.reports.model.origin import Origin
 from splitbrain.systems.stores.exchange import Exchange
@@ -49,7 +49,7 @@ class Inject(Struct, frozen=True):
 class TrackCrashPoints(Struct, frozen=True):
     """Count the servers' disk events until the heal. The selector may choose a fault at each crash point."""
 
-    crash_point_selector: CrashPointSelector | None
+    crash_point_selector: PointSelector | None
     thread_suspender: ThreadSuspender | None = None
 
 

@@ -5,10 +5,10 @@ from typing import TYPE_CHECKING, Generic, Protocol, TypeVar
 
 from splitbrain.histories.event import Invocation
 from splitbrain.nemesis.fault import Effect
-from splitbrain.nemesis.injection.crash_point_selector import CrashPointSelector
 from splitbrain.nemesis.injection.injector import FaultInjector
 from splitbrain.nemesis.injection.interface import Injector
 from splitbrain.nemesis.injection.packet_count import PacketCount
+from splitbrain.nemesis.injection.point_selector import PointSelector
 from splitbrain.nemesis.injection.thread_suspender import ThreadSuspender
 
 from .actions import Action, Arm, CountPackets, Crashed, Discard, Heal, Inject, Invoke, TrackCrashPoints, Undo
@@ -85,7 +85,7 @@ class BaseRuntime(Generic[AnyInjector]):
         if error is not None and self._assertions is not None:
             self._assertions.note_on(error)
 
-    def _track_crash_points(self, selector: CrashPointSelector | None, suspender: ThreadSuspender | None) -> None:
+    def _track_crash_points(self, selector: PointSelector | None, suspender: ThreadSuspender | None) -> None:
         """Handle `TrackCrashPoints`, which only runtimes with traced servers receive."""
         assert isinstance(self._injector, FaultInjector)
         self._injector.watch_points(selector, suspender)

@@ -12,7 +12,7 @@ point (file_points.py). Its level is its number of earlier tries plus its `rank`
 bench/runner/crash_points/controller.py raises `level` when few sites qualify, and sets `is_stalled` and `is_held`.
 """
 
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Iterator, Mapping
 from statistics import median_low
 
@@ -37,17 +37,17 @@ from ..search_tuning import (
 )
 from ..selection import limit
 from .point_kinds import coverage_key, family_at, rank, repeated_step
+from .point_selector import PointSelector
 
 
-class CrashPointSelector:
+class CrashPointSelector(PointSelector):
     """Creates a run's crash-point `faults`, with the settings in `aim`. Times are nanoseconds."""
 
     def __init__(
         self, aim: Aim, model: FaultModel, units: Iterator[int], seed: int, *, stalls_syncs: bool = True
     ) -> None:
+        super().__init__()
         self.servers: Mapping[str, ServerState] = {}
-        self.last_writes: dict[str, int] = {}
-        """For each server, the invocation time of the last write that it acknowledged, if the mode can observe it."""
         self.faults: list[Fault] = []
         # Start at the median level of the sites from earlier runs.
         self.level = median_low([tries + rank(site) for site, tries in aim.tried] or [1])
@@ -62,8 +62,6 @@ class CrashPointSelector:
         self.awaits_shutdowns = False
         """Set in the final move, which stops only servers that are shutting down."""
         self._tried_in_shutdowns: set[str] = set()
-        self.upgrading = ""
-        """The server that runs the new version for the first time, until it has recovered. No other is stopped."""
         self._seen_in_upgrade: set[str] = set()
         self._upgrade_fault_count = 0
         self.kinds = aim.kinds
@@ -75,7 +73,6 @@ class CrashPointSelector:
         self._stalls_syncs = stalls_syncs  # False in replays of earlier releases.
         self._random = stream(seed, "nemesis", "points")
         self._tried = Counter(dict(aim.tried))
-        self._visits: defaultdict[tuple[str, str], list[int]] = defaultdict(list)  # Times, by server and site.
         self._busy_until = 0  # By then, the last fault has stopped its server.
 
     @property
@@ -99,7 +96,6 @@ class CrashPointSelector:
         return [name for name in self.servers if size == 1 or self._groups[name] == largest]
 
     def register_servers(self, servers: Mapping[str, ServerState], groups: Mapping[str, str]) -> None:
-        """Register the servers. The runtime keeps their states up to date."""
         self.servers = servers
         self._groups = groups
         self._model = self._model.among(groups)
@@ -109,9 +105,7 @@ class CrashPointSelector:
         self.upgrading = server
         self._seen_in_upgrade.clear()
 
-    def choose(self, server: str, site: str, now: int) -> Fault | None:
-        """Record that the server has reached a site. Return the fault to inject there, if any."""
-        self._visits[server, site].append(now)
+    def _fault_at(self, server: str, site: str, now: int) -> Fault | None:
         if (server, repeated_step(site)) == (self.last_server, self.interrupted_step):
             self.interrupted_step = ""
         family = self._family_at(server, site)
@@ -176,7 +170,7 @@ class CrashPointSelector:
         return not tries or self._random.random() < RETRY_PROBABILITY
 
     def _new_fault(self, family: Family, server: str, site: str) -> Fault:
-        at = _trigger_for_last_visit(server, site, self._visits[server, site])
+        at = self._trigger_for_last_visit(server, site)
         if family != "power":
             return Fault(unit=next(self._units), family=family, on="trigger", at=at, lasts=DOWNTIME_NS)
         # If all servers lose the same write, none can repair the others.
@@ -205,15 +199,3 @@ class CrashPointSelector:
             return 0
         random = stream(self._seed, "nemesis", "sync stall", site)
         return round(log_uniform(random, *SYNC_STALL_RANGE_NS) / MILLISECOND) * MILLISECOND
-
-
-def _trigger_for_last_visit(server: str, site: str, visit_times: list[int]) -> Trigger:
-    """Return a trigger that replays the last visit, even if shrinking shifts the times slightly.
-
-    It counts visits from halfway between the last two distinct times. For visits at 10, 30 and 30, it waits for the
-    second visit (`n=2`) from time 20 on.
-    """
-    now = visit_times[-1]
-    visits_now = visit_times.count(now)
-    after = (visit_times[-visits_now - 1] + now + 1) // 2 if len(visit_times) > visits_now else 0
-    return Trigger(moment="point", node=server, type=site, after=after, n=visits_now)

@@ -35,10 +35,10 @@ from ..faults.fault_type import Injection
 from ..selection import tolerates
 from .armed import ArmedFault
 from .cluster_observer import ClusterObserver
-from .crash_point_selector import CrashPointSelector
 from .expected_exits import DISK_STALL, fault_explaining_exit, follows_time_skip
 from .interface import Listener
 from .point_kinds import Point, kind_of
+from .point_selector import PointSelector
 from .points import PointTracker
 from .targets import resolve
 from .thread_suspender import ThreadSuspender
@@ -157,7 +157,7 @@ class FaultInjector:
             self._subscribe_to_points(kind_of(fault.at.type))
         self._add_trigger(ArmedFault(fault, fault.at, ends=False))
 
-    def watch_points(self, selector: CrashPointSelector | None, suspender: ThreadSuspender | None = None) -> None:
+    def watch_points(self, selector: PointSelector | None, suspender: ThreadSuspender | None = None) -> None:
         """Count disk events until `heal`. `selector` may add a fault at each point; `suspender` suspends threads."""
         self.points.begin(selector)
         if selector is not None:
@@ -241,7 +241,7 @@ class FaultInjector:
         if self._suspender:
             self._suspender.observe_point(name, point)
         due = self.points.reach(name, point, matching, self._time.now)
-        if due is not None and due not in self.armed:  # The `CrashPointSelector` has just created this fault.
+        if due is not None and due not in self.armed:  # The `PointSelector` has just created this fault.
             self._add_trigger(due)
         return due is not None
 

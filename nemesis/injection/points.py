@@ -10,8 +10,8 @@ from collections import Counter
 from ..cluster.suspension_points import STALL
 from ..fault import Trigger, TriggerEvent
 from .armed import ArmedFault
-from .crash_point_selector import CrashPointSelector
 from .point_kinds import FILE, Point, kind_of
+from .point_selector import PointSelector
 
 
 class PointTracker:
@@ -21,7 +21,7 @@ class PointTracker:
         self._operations: set[str] = set()
         self.due: dict[str, tuple[ArmedFault, Point]] = {}
         """For each server that is held at a point, the fault that begins there."""
-        self._selector: CrashPointSelector | None = None
+        self._selector: PointSelector | None = None
         self._counts: Counter[tuple[str, TriggerEvent, str]] = Counter()
         self._is_counting = False
 
@@ -36,7 +36,7 @@ class PointTracker:
         """The observed file operations, such as `remove snap/#.db`."""
         return tuple(sorted(self._operations))
 
-    def begin(self, selector: CrashPointSelector | None) -> None:
+    def begin(self, selector: PointSelector | None) -> None:
         self._selector = selector
         self._is_counting = True
 

@@ -21,9 +21,9 @@ from urllib.parse import quote
 from splitbrain.errors import BenchError, UsageError
 from splitbrain.nemesis.cluster.leader_inference import LeaderInference, is_leader
 from splitbrain.nemesis.cluster.primitives import FaultPrimitives, Requests
-from splitbrain.nemesis.injection.crash_point_selector import CrashPointSelector
 from splitbrain.nemesis.injection.injector import FaultInjector
 from splitbrain.nemesis.injection.packet_count import PacketCount
+from splitbrain.nemesis.injection.point_selector import PointSelector
 from splitbrain.nemesis.injection.thread_suspender import ThreadSuspender
 from splitbrain.reports.model.origin import may_excuse
 from splitbrain.reports.model.record import Finding
@@ -295,7 +295,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             self._readers.add(action.thread)
             self._clients[action.thread].reconnect()
 
-    def _track_crash_points(self, selector: CrashPointSelector | None, suspender: ThreadSuspender | None) -> None:
+    def _track_crash_points(self, selector: PointSelector | None, suspender: ThreadSuspender | None) -> None:
         super()._track_crash_points(selector, suspender)
         self._served.crash_point_selector = selector
 

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Final
 
 from splitbrain.histories.event import Invocation
-from splitbrain.nemesis.injection.crash_point_selector import CrashPointSelector
+from splitbrain.nemesis.injection.point_selector import PointSelector
 from splitbrain.systems.database import READS
 
 MIN_READS: Final = 20
@@ -22,7 +22,7 @@ class ServedRequests:
     """
 
     def __init__(self, servers: Iterable[str], partners: Callable[[Invocation], Sequence[str]]) -> None:
-        self.crash_point_selector: CrashPointSelector | None = None
+        self.crash_point_selector: PointSelector | None = None
         """Receives the invocation time of each server's last acknowledged write."""
         self.contacts: dict[int, Sequence[str]] | None = None
         """Once it is set, receives the servers that each successful read has contacted, by operation."""
