@@ -5,10 +5,14 @@ They are functions, because a member of `System` or `FaultModel` would become a 
 """
 
 from math import ceil
+from typing import TYPE_CHECKING
 
 from .framework import Framework
 from .groups import defines
 from .system import FaultModel, System
+
+if TYPE_CHECKING:
+    from .stores.protocol import StoreProtocol
 
 
 def has_verified_declaration(system: System) -> bool:
@@ -62,6 +66,23 @@ def may_drop_requests(system: System) -> bool:
     return bool(system.program)
 
 
+def retries_requests(system: System) -> bool:
+    """Whether clients repeat a changing request whose outcome is unknown, with the same id."""
+    protocol = _store_protocol(system)
+    return protocol is not None and protocol.retry
+
+
+def could_retry_requests(system: System) -> bool:
+    """Whether the changing requests carry ids, so that the user only has to pass `retry=True`."""
+    protocol = _store_protocol(system)
+    if protocol is None or protocol.retry or has_verified_declaration(system):
+        return False
+    try:
+        return not protocol._changes_without_id()
+    except Exception:  # A request's function has failed. The runs that send this request report that.
+        return False
+
+
 def servers_per_client(system: System, servers: int, clients: int) -> int:
     """How many servers a client asks in turn. Only the clients of Maelstrom programs share all servers that way."""
     return ceil(servers / clients) if system.program else 1
@@ -90,3 +111,8 @@ def has_service_faults(model: FaultModel) -> bool:
 def may_share_volumes(system: System) -> bool:
     """Whether the servers share files on purpose. Services with their own checks may; a primary and its backups not."""
     return system.fault_model.application and system.database is not None and defines(system.database, "checks")
+
+
+def _store_protocol(system: System) -> "StoreProtocol | None":
+    client = getattr(system.database, "client", None) if system.database and system.database._is_store else None
+    return None if isinstance(client, type) else client

@@ -111,6 +111,7 @@ class StoreAdapter(Adapter):
         # After an unknown outcome, the runner closes a client unless it `reconnects`. A `Process` client must keep
         # running, because its library's own recovery is under test.
         client.reconnects = isinstance(self.client, Process)
+        client.retries = isinstance(self.client, StoreProtocol) and self.client.retry
         return client
 
     def _channel(self, site: Site, subject: Site | None = None) -> Channel:

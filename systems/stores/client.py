@@ -1,16 +1,24 @@
 """The client of a declared store: it turns operations into requests, and follows rejections to the leader."""
 
+import time
+from collections import deque
 from collections.abc import Callable, Collection, Sequence
+from typing import Final
 
 from splitbrain.errors import ContractError
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value
 
-from ..database import Refused, Site, Unreachable
+from ..database import ClientExited, Refused, Site, Unknown, Unreachable
 from .channels import Channel, Rejected
 from .exchange import Exchange
-from .protocol import Arguments, Kind, Result
+from .protocol import CHANGES, Arguments, Kind, Result
 from .values import from_store, to_store
+
+RETRY_PAUSE_FRACTION: Final = 0.05
+"""The pause before a retry, as a fraction of the operation timeout."""
+MAX_UNKNOWN_RESPONSES: Final = 5
+"""Retries end after this many responses without a result. A server may simply repeat its stored first response."""
 
 
 class StoreClient:
@@ -21,6 +29,7 @@ class StoreClient:
     """
 
     reconnects = False  # If true, the runner keeps this client after an unknown outcome.
+    retries = False  # If true, a changing request with an unknown outcome is repeated.
 
     def __init__(
         self,
@@ -33,6 +42,9 @@ class StoreClient:
         self.answered_by = site.name
         self.store_exchanges: list[Exchange] = []
         """The requests and responses of the last operation."""
+        self.sleep: Callable[[float], None] = time.sleep
+        """The session replaces it, because an inline client must wait in virtual time."""
+        self._is_closed = False
         self._site = site
         self._fallbacks = fallbacks
         self._primaries = primaries
@@ -68,11 +80,56 @@ class StoreClient:
         raise ContractError(f"the store's client has no request for {op.f}: declare one, or choose another --workload")
 
     def call(self, kind: Kind, arguments: Arguments) -> Result:
+        try:
+            # `answered_by` is still the server that handled the previous request, and so is the likely leader.
+            return self._try_servers([self._site.name, self.answered_by, *self._fallbacks], kind, arguments)
+        except Unknown as error:
+            if not (self.retries and kind in CHANGES):
+                raise
+            return self._retry(kind, arguments, error)
+
+    def close(self) -> None:
+        self._is_closed = True
+        for channel in self._channels.values():
+            channel.close()
+
+    def _retry(self, kind: Kind, arguments: Arguments, error: Unknown) -> Result:
+        """Repeat a request until it is acknowledged, or raise Unknown: an earlier attempt may still take effect.
+
+        There is no deadline, because only the runner knows the operation's timeout. It then ends this client.
+        """
+        # The server that gave no result comes last. A client library chooses among the servers itself.
+        names = [self.answered_by] if self.reconnects else [self._site.name, *self._fallbacks]
+        servers = deque(sorted(names, key=lambda name: name == self.answered_by))
+        while self._is_worth_retrying(error):
+            self.sleep(self._site.timeout * RETRY_PAUSE_FRACTION)
+            if self._is_closed:
+                break
+            try:
+                is_applied = self._try_servers([*servers], kind, arguments)
+            except Refused:
+                pass
+            except Unknown as later_error:
+                error = later_error
+            else:
+                if is_applied:
+                    return True
+                # The server may have evaluated the condition again, after the first attempt changed the value.
+                raise Unknown(f"{error}; a retry then got a mismatch")
+            servers.rotate(-1)
+        raise error
+
+    def _is_worth_retrying(self, error: Unknown) -> bool:
+        """A client program's exit and a possible acknowledgement must reach the report, so they end the operation."""
+        responses = [each for each in self.store_exchanges if each.has_response and each.meaning == "unknown"]
+        if isinstance(error, ClientExited) or any(each.is_discarded_acknowledgement for each in responses):
+            return False
+        return len(responses) < MAX_UNKNOWN_RESPONSES
+
+    def _try_servers(self, candidates: list[str], kind: Kind, arguments: Arguments) -> Result:
         """Try each server at most once, and only while the request has certainly had no effect."""
         rejections: list[Rejected] = []
         tried: set[str] = set()
-        # `answered_by` is still the server that handled the previous request, and so is the likely leader.
-        candidates = [self._site.name, self.answered_by, *self._fallbacks]
         if self._primaries and kind != "read":
             candidates = [name for name in (*candidates, *self._primaries) if name in self._primaries]
         while candidates:
@@ -92,10 +149,6 @@ class StoreClient:
                     candidates.insert(0, rejection.hint)
         self.answered_by = self._site.name
         raise Refused(str(rejections[0]) + ("; no other server accepted it" if len(tried) > 1 else ""))
-
-    def close(self) -> None:
-        for channel in self._channels.values():
-            channel.close()
 
     def _send(self, channel: Channel, kind: Kind, arguments: Arguments) -> Result:
         try:

@@ -18,7 +18,7 @@ _PADDING: Final = re.compile(r"_[0-9a-f]{100,}")
 
 
 class Exchange(Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """A request and its response. An operation has several if a server rejected it.
+    """A request and its response. An operation has several if a server rejected it, or the client retried it.
 
     Attributes:
         operation: The index of the operation in the history.

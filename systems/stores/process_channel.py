@@ -13,7 +13,7 @@ from splitbrain.errors import ContractError, UsageError
 
 from ..database import ClientExited, Unknown
 from ..framework import Framework
-from .channels import CHUNK_BYTES, RESPONSE_TIMEOUT_FRACTION, ProtocolChannel
+from .channels import CHUNK_BYTES, ProtocolChannel
 from .command import split_command
 from .fields import Fields
 from .process import LabProcess, Process
@@ -39,7 +39,7 @@ class ProcessChannel(ProtocolChannel):
         if self._program is None:
             self._program = _Program(self._command(), self._protocol)
         try:
-            return Response(self._program.ask(request, self._site.timeout * RESPONSE_TIMEOUT_FRACTION))
+            return Response(self._program.ask(request, self._response_timeout))
         except BaseException:
             self.close()
             raise

@@ -17,7 +17,7 @@ import re
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, ClassVar, Final, Literal, NamedTuple, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, NamedTuple, Protocol, TypeAlias
 
 from splitbrain.errors import UsageError
 from splitbrain.support.loading import resolve
@@ -44,6 +44,8 @@ Result: TypeAlias = str | bool | None
 """A read returns the value, or None for a missing key. Other requests return whether they succeeded."""
 
 KINDS: Final[tuple[Kind, ...]] = ("read", "write", "append", "cas", "create", "status", "join")
+CHANGES: Final[tuple[Kind, ...]] = ("write", "append", "cas", "create")
+_ID_FIELDS: Final = ("id", "client", "sequence")
 _MESSAGE: Final = re.compile(r"(?!(nil|null|none|undefined|empty)$)[-0-9 ]*[a-z]{2}[ -~]*", re.IGNORECASE)
 """A line of words, other than the usual spellings of null."""
 
@@ -99,6 +101,8 @@ class StoreProtocol:
     unknown: Pattern = ()
     leader: Pattern = ()
 
+    retry: bool = False  # Repeats a changing request whose outcome is unknown. The store must detect duplicates.
+
     has_status_codes: ClassVar[bool] = True
 
     def __post_init__(self) -> None:
@@ -121,6 +125,13 @@ class StoreProtocol:
             for field in _NEEDED_FIELDS.get(kind, ()):
                 if isinstance(template, str) and f"{{{field}}}" not in template:
                     raise UsageError(f"{name}(): {kind}={template!r:.80} lacks the field {{{field}}}")
+        if type(self.retry) is not bool:
+            raise UsageError(f"{name}(): retry is {self.retry!r:.80}: pass True or False")
+        if self.retry and (kinds := self._changes_without_id()):
+            raise UsageError(
+                f"{name}(): retry=True, but the store cannot recognize a repeated `{kinds[0]}`: "
+                "put {id}, or {client} and {sequence}, in that request"
+            )
 
     @property
     def templates(self) -> dict[Kind, Template]:
@@ -177,6 +188,16 @@ class StoreProtocol:
             return False
         is_plain_refusal = response.text.strip('"').lower() == "false"
         return bool(failure_words(response.text)) and not is_plain_refusal
+
+    def _changes_without_id(self) -> list[Kind]:
+        """Return the changing requests that carry neither `{id}` nor both `{client}` and `{sequence}`."""
+        headers = getattr(self, "headers", {}).values()
+
+        def has_id(template: Template) -> bool:
+            used = {field for field in _ID_FIELDS if any(_uses(each, field) for each in (template, *headers))}
+            return "id" in used or {"client", "sequence"} <= used
+
+        return [kind for kind, template in self.templates.items() if kind in CHANGES and not has_id(template)]
 
     def _meaning(self, kind: Kind, response: Response) -> Meaning:
         if kind == "read":
@@ -242,6 +263,15 @@ class TcpProtocol(StoreProtocol, ABC):
     @abstractmethod
     def codec(self, endpoint: str, fill: Callable[[str], str]) -> Codec:
         """Return a codec for a new connection. `fill` substitutes the current request's fields in a template."""
+
+
+def _uses(template: Template, field: str) -> bool:
+    """Whether a request depends on this numeric field. A function is pure, so two calls show that."""
+    if not callable(template):
+        return any(f"{{{field}{end}" in str(template).replace("{{", "") for end in "}:")
+    arguments = Arguments("x", "2", "1", id=1, client=1, sequence=1)
+    changed: dict[str, Any] = {field: 2}
+    return template(arguments) != template(arguments._replace(**changed))
 
 
 _NEEDED_FIELDS: Final[dict[Kind, tuple[str, ...]]] = {

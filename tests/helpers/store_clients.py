@@ -32,3 +32,42 @@ class Client:
 
     def close(self) -> None:
         self.connection.close()
+
+
+class Servers:
+    """Each server has a response for each request: bytes, or a list of packets. Servers without any are down."""
+
+    def __init__(self, **responses: list[Any]) -> None:
+        self.responses = responses
+        self.asked: list[str] = []
+        self.requests: list[bytes] = []
+        self.connections = 0
+
+    def __call__(self, address: str, port: int, timeout: float) -> "Link":
+        name = next(name for name, its in ADDRESSES.items() if its == address)
+        if name not in self.responses:
+            raise ConnectionRefusedError
+        self.connections += 1
+        return Link(self, name)
+
+
+class Link:
+    def __init__(self, servers: Servers, name: str) -> None:
+        self.servers, self.name, self.packets = servers, name, []
+
+    def settimeout(self, seconds: float) -> None:
+        self.error = TimeoutError if seconds else BlockingIOError
+
+    def sendall(self, data: bytes) -> None:
+        self.servers.asked.append(self.name)
+        self.servers.requests.append(data)
+        response = self.servers.responses[self.name].pop(0)
+        self.packets += response if isinstance(response, list) else [response]
+
+    def recv(self, size: int) -> bytes:
+        if not self.packets:
+            raise self.error
+        return self.packets.pop(0)
+
+    def close(self) -> None:
+        pass

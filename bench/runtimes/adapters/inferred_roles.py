@@ -29,6 +29,9 @@ class InferredRoles:
             if op.time >= self._leader_seen_at:
                 self._record_read(exchanges, now)
             return []
+        # Ignore retries: they may span several elections, and even a follower can acknowledge a duplicate.
+        first_unknown = next((index for index, each in enumerate(writes) if each.meaning == "unknown"), len(writes))
+        writes = writes[: first_unknown + 1]
         rejected_by = [exchange.server for exchange in writes if exchange.meaning == "not_leader"]
         acknowledged_by = writes[-1].server if writes[-1].meaning == "ok" else ""
         self._rejecting_reads.discard(acknowledged_by)

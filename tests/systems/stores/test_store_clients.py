@@ -6,7 +6,7 @@ from itertools import count
 from typing import Any
 
 import pytest
-from store_clients import ADDRESSES, Client
+from store_clients import Client, Servers
 
 from splitbrain import Command, ContractError, Http, Lines, Redis, Refused, Site, Unknown, store
 from splitbrain.reports.counterexample.responses import response_lines
@@ -20,45 +20,6 @@ CHUNKED = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\n12\r\n1\r\
 def http(status: int, body: str = "", location: str = "") -> bytes:
     header = f"Location: {location}\r\n" if location else ""
     return f"HTTP/1.1 {status} X\r\n{header}Content-Length: {len(body)}\r\n\r\n{body}".encode()
-
-
-class Servers:
-    """Each server has a response for each request: bytes, or a list of packets. Servers without any are down."""
-
-    def __init__(self, **responses: list[Any]) -> None:
-        self.responses = responses
-        self.asked: list[str] = []
-        self.requests: list[bytes] = []
-        self.connections = 0
-
-    def __call__(self, address: str, port: int, timeout: float) -> "Link":
-        name = next(name for name, its in ADDRESSES.items() if its == address)
-        if name not in self.responses:
-            raise ConnectionRefusedError
-        self.connections += 1
-        return Link(self, name)
-
-
-class Link:
-    def __init__(self, servers: Servers, name: str) -> None:
-        self.servers, self.name, self.packets = servers, name, []
-
-    def settimeout(self, seconds: float) -> None:
-        self.error = TimeoutError if seconds else BlockingIOError
-
-    def sendall(self, data: bytes) -> None:
-        self.servers.asked.append(self.name)
-        self.servers.requests.append(data)
-        response = self.servers.responses[self.name].pop(0)
-        self.packets += response if isinstance(response, list) else [response]
-
-    def recv(self, size: int) -> bytes:
-        if not self.packets:
-            raise self.error
-        return self.packets.pop(0)
-
-    def close(self) -> None:
-        pass
 
 
 @pytest.mark.parametrize(

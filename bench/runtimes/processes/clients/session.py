@@ -13,7 +13,7 @@ import time
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
-from typing import Final, NamedTuple, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, TypeAlias, cast
 
 from splitbrain.errors import ContractError
 from splitbrain.histories.event import Invocation
@@ -36,6 +36,9 @@ from splitbrain.systems.large_values import small_value, with_large_values
 from splitbrain.systems.stores.exchange import Exchange
 
 from ...file_limit import out_of_files
+
+if TYPE_CHECKING:
+    from splitbrain.systems.stores.client import StoreClient
 
 RECONNECT_DELAY_SECONDS: Final = 0.05
 """Seconds that a client sleeps after failing to reach a server, so that it does not use up the run's operations."""
@@ -185,7 +188,10 @@ class Session:
         """Connect, wrapping `site.dial`, the function that opens sockets, to record which servers it reaches."""
         assert self.site is not None
         self._dialled = set()
-        return self._connector.connect(replace(self.site, dial=partial(self._dial, self.site.dial)))
+        connection = self._connector.connect(replace(self.site, dial=partial(self._dial, self.site.dial)))
+        if self._database._is_store:
+            cast("StoreClient", connection).sleep = self._clock.sleep
+        return connection
 
     def _dial(self, dial: Dial, address: str, port: int, timeout: float) -> socket.socket:
         self._dialled.add(self._server_named((address, port)))

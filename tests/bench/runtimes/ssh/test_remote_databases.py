@@ -82,6 +82,13 @@ def test_a_declared_store_runs_on_hosts(ssh_hosts: sshd.Hosts) -> None:
 
 
 @pytest.mark.long
+def test_a_declared_store_retries_on_a_host(ssh_hosts: sshd.Hosts) -> None:
+    remote = Remote(hosts=("db1",), python=sys.executable)
+    result = run("retrying_store:system", seed=1, remote=remote, faults="none", operations=20)
+    assert (result.grade, {op.outcome for op in result.history.operations}) == ("valid", {"ok"})
+
+
+@pytest.mark.long
 def test_a_report_in_a_remote_servers_last_output_counts(ssh_hosts: sshd.Hosts) -> None:
     remote = Remote(hosts=("db1",), python=sys.executable)
     requests = [Request("write", "x", 1, 0, None), Request("read", "last", None, 0, None)]
