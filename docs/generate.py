@@ -32,7 +32,7 @@ from splitbrain.nemesis.partitions import SHAPES
 from splitbrain.nemesis.selection import PATTERNS
 from splitbrain.reports.counterexample.glossary import MEANINGS, TRANSACTION_MEANINGS
 from splitbrain.reports.model.pass_rule import TOLERATED
-from splitbrain.systems.external.declare import MINORITY
+from splitbrain.systems.external.declare import DEFAULT_TOLERANCE, MINORITY
 
 DOCS = Path(__file__).resolve().parent
 PART = re.compile(r"(<!-- generated: (\w+) -->\n).*?(<!-- end -->)", re.DOTALL)
@@ -331,7 +331,7 @@ def _default(parameter: inspect.Parameter, written_type: str) -> str:
         return "required"
     if default in (None, ..., "", (), {}) or repr(default) == "<factory>":
         return "optional"
-    if default is MINORITY:
+    if default is MINORITY or default is DEFAULT_TOLERANCE:
         return "default a minority"
     if "Duration" in written_type and default:
         return f'default `"{default / splitbrain.SECOND:g}s"`'

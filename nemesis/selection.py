@@ -15,7 +15,7 @@ from splitbrain.systems.system import FaultModel, Tolerance
 from splitbrain.systems.traits import has_service_faults
 
 from .cluster.primitives import Primitive
-from .family import FAMILIES, Family, families_with, type_of
+from .family import FAMILIES, FILE_ERRORS, Family, families_with, type_of
 from .faults.fault_type import SWARM as SWARM
 from .faults.links import CANNOT_HOLD
 from .faults.stops import max_unavailable
@@ -89,6 +89,12 @@ def limit(family: Family, tolerance: Tolerance) -> int:
     The tolerance must already be resolved for the group's size (`Tolerance.among`).
     """
     return type_of(family).limit(tolerance)
+
+
+def has_declared_jumps(model: FaultModel) -> bool:
+    """Return whether random jumps have a bound: a group declares `jump`, as do all with undeclared `clock_jumps`."""
+    tolerances = model.groups.values()
+    return any(each.jump for each in tolerances) and all(each.jump for each in tolerances if each.clock_jumps is None)
 
 
 def primitive_of(name: str) -> Primitive:
@@ -178,6 +184,8 @@ def _swarm(model: FaultModel, within: Sequence[str], beyond_tolerance: bool, ver
         defaults.remove("leaders")  # For external programs it consists of outages, which they get by default anyway.
     if has_service_faults(model):
         defaults.discard("deploy")  # planning/application_faults.py adds rolling deploys instead.
+    if not beyond_tolerance and not has_declared_jumps(model):
+        within = [name for name in within if name != "clock.jump"]
     too_new = families_with(lambda fault_type: fault_type.first_planner_for(model) > version)
     names = tuple(name for name in within if name in (model.swarm or defaults) and name not in too_new)
     if not names:
@@ -210,7 +218,14 @@ def _beyond_model_errors(
             "`FaultModel(leaders=True)` for nodes; otherwise use partition,kill,pause"
         )
     if beyond := [name for name in requested if name not in within]:
-        allow = "add `power=1` to the system's `Tolerance`, " if "power" in beyond and model.foreign else ""
+        needed = {
+            f"`{field}={least}`": None
+            for name in beyond
+            if name in FAMILIES and model.foreign
+            for field, least in FAMILIES[name].enabled_by
+            if not any(getattr(tolerance, field) for tolerance in model.groups.values())
+        }
+        allow = f"add {' and '.join(needed)} to the system's `Tolerance`, " if needed else ""
         yield (
             f"{', '.join(beyond)} is beyond the system's fault model, which allows {', '.join(within) or 'none'}; "
             f"{allow}use one of these, or --beyond-tolerance to check safety only"
@@ -225,6 +240,8 @@ def _expand_name(name: str, model: FaultModel, within: Sequence[str], version: i
     families: Sequence[str]
     if name == "network":
         families = _PORTABLE_PACKET_FAULTS if model.foreign else _group("messages", version)
+    elif name == "files" and model.traced:  # The simulator cannot limit open files.
+        families = families_with(lambda fault_type: fault_type.name in FILE_ERRORS)
     else:
         families = _matching_names(name, version)
     tolerated = [family for family in families if family in within]

@@ -86,6 +86,10 @@ class Tolerance:
             docs/reference/results.md#disk-stalls.
         expiry: Whether an external server's leases, deadlines or TTLs expire by design: see
             docs/reference/results.md#skipped-time.
+        disk_errors: Whether the writes and syncs of one external server at a time may fail. It counts against `kill`:
+            see docs/reference/results.md#disk-errors.
+        clock_jumps: Whether wall clocks may jump by any amount, instead of only by `jump`. None means undeclared: see
+            docs/reference/results.md#clock-jumps.
     """
 
     kill: Share = 0
@@ -104,6 +108,8 @@ class Tolerance:
     deploy: bool = False
     watchdog: bool | None = None
     expiry: bool | None = None
+    disk_errors: bool = False
+    clock_jumps: bool | None = False
 
     def among(self, servers: int) -> "Tolerance":
         """Resolve functions such as `minority` to numbers for a group of this size."""
@@ -537,11 +543,14 @@ def deployment_of(system: System, servers: int, bug: str | None, options: Iterab
 
 
 def as_of_release(system: System, rules: CompatFlags) -> System:
-    """Return the system without the default `liveness`, if the release with these rules had none."""
+    """Return the system without the parts of its fault model that the release with these rules lacked."""
     model = system.fault_model
-    if rules.requires_recovery or not system._has_default_liveness or model.liveness != DEFAULT_LIVENESS_NS:
-        return system
-    return replace(system, fault_model=replace(model, liveness=None))
+    if not rules.requires_recovery and system._has_default_liveness and model.liveness == DEFAULT_LIVENESS_NS:
+        model = replace(model, liveness=None)
+    if not rules.tolerates_disk_errors_and_jumps:
+        groups = {name: replace(each, disk_errors=False, clock_jumps=False) for name, each in model.groups.items()}
+        model = replace(model, groups=groups)
+    return system if model == system.fault_model else replace(system, fault_model=model)
 
 
 def default_options(system: System) -> dict[str, str]:

@@ -136,6 +136,9 @@ class Power(Protocol):
     def corrupt(self, name: str, random: Random) -> str:
         """Damage a file of a killed server. Return its path and the damage, or "" if it has no data files."""
 
+    def has_failed_call(self, name: str) -> bool:
+        """Return whether the server's active `files.errors` or `files.full` has failed a call."""
+
 
 class Disks(Protocol):
     """The real files of servers that lose their unsynced writes whenever a fault kills them."""

@@ -22,6 +22,9 @@ class ServerLifecycle:
         """For each restarted server that does not serve yet, the unit that killed it."""
         self.losing_power: set[str] = set()  # The servers whose disk stalls before a power failure.
         self._syncing_in_stall: set[str] = set()  # Those of them that have started a sync since.
+        self._disk_errors: dict[str, list[Effect]] = {}
+        """Each server's tolerated `files.errors` and `files.full`, except those that ended before its last start."""
+        self._power = primitives.power
         self._sees_syncs = primitives.simulator is not None
         self._time = primitives.time
         self._servers = primitives.servers
@@ -55,6 +58,30 @@ class ServerLifecycle:
         """Return whether a disk stall blocks a sync of the server. If syncs are not visible, assume that it does."""
         return name in (self._syncing_in_stall if self._sees_syncs else self.losing_power)
 
+    def record_disk_errors(self, name: str, effect: Effect) -> None:
+        self._disk_errors.setdefault(name, []).append(effect)
+
+    def has_had_disk_error(self, name: str) -> bool:
+        """Return whether a tolerated fault has failed a call since the server last started on a healthy disk."""
+        return any(
+            effect.count or (effect.stopped is None and self._power and self._power.has_failed_call(name))
+            for effect in self._disk_errors.get(name, ())
+        )
+
+    def degraded(self) -> frozenset[str]:
+        """Return the servers that have had such an error, or may still get one."""
+        faults = self._disk_errors.items()
+        return frozenset(name for name, effects in faults for each in effects if each.count or each.stopped is None)
+
+    def restart_degraded(self) -> None:
+        """Restart the running servers that may refuse requests because of past disk errors."""
+        for name in sorted(self.degraded()):
+            if self._server_states[name].up:
+                self._disk_errors[name][-1].detail += " (restarted after fault injection)"
+                self._servers.kill(name, "kill")
+                self._roles.record(self._time.now, name, "")
+                self._start(name)
+
     def release(self, name: str, unit_id: int) -> None:
         """Resume or restart a server, if this unit was the last to stop it."""
         if self._stopped_by.get(name) == unit_id:
@@ -82,7 +109,7 @@ class ServerLifecycle:
             self._servers.resume(name)
             return
         self._exited.discard(name)
-        self._servers.start(name)
+        self._start(name)
         if server.start_attempts:  # It does not serve yet.
             if name in self._restarting:
                 # It was killed again during startup, so the earlier kill's effect lasted until this one began.
@@ -92,4 +119,9 @@ class ServerLifecycle:
     def _restart_exited(self, name: str) -> None:
         if name in self._exited and name not in self._stopped_by:
             self._exited.remove(name)
-            self._servers.start(name)
+            self._start(name)
+
+    def _start(self, name: str) -> None:
+        if name in self._disk_errors:
+            self._disk_errors[name] = [effect for effect in self._disk_errors[name] if effect.stopped is None]
+        self._servers.start(name)

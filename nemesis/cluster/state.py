@@ -32,6 +32,7 @@ class ClusterState:
         admin_targets: The external servers among which an administrative operation's selector chooses.
         starting: The servers in `up` that do not serve yet.
         shutting_down: The servers that a deploy has stopped, but that can still be killed or lose power.
+        degraded: The servers with tolerated disk errors. They count as down until they restart on a healthy disk.
     """
 
     groups: Mapping[str, str]
@@ -50,6 +51,7 @@ class ClusterState:
     admin_targets: Collection[str] = ()
     starting: frozenset[str] = frozenset()
     shutting_down: frozenset[str] = frozenset()
+    degraded: frozenset[str] = frozenset()
     sent: Callable[[], Mapping[str, int]] = dict
     """Returns the number of messages sent so far, by class, if the mode can observe them."""
     leaders: tuple[str, ...] = ()

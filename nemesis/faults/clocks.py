@@ -2,14 +2,16 @@
 
 from abc import abstractmethod
 from collections.abc import Mapping
+from math import inf
 from typing import Final
+
+from msgspec.structs import replace
 
 from splitbrain.support.units import SECOND
 from splitbrain.systems.system import FaultModel, Tolerance
 
 from ..cluster.primitives import Primitive, require
 from ..cluster.state import ClusterState
-from ..cluster.target_selection import select_eligible
 from ..fault import NO_TARGET, Effect, Fault, Unit
 from .fault_type import SWARM, FaultType, Injection, Targeting, format_milliseconds
 
@@ -22,6 +24,7 @@ class ClockSkew(FaultType):
 
     primitive = Primitive.CLOCKS
     groups = (SWARM, "clock")
+    former_refusal = "every clock that may go wrong is wrong already"
 
     @abstractmethod
     def requested_error(self, fault: Fault) -> float: ...
@@ -30,8 +33,12 @@ class ClockSkew(FaultType):
     @abstractmethod
     def format_error(self, amount: int) -> str: ...
 
+    def largest_error(self, tolerance: Tolerance) -> float:
+        """Return the largest error that is injected without `--beyond-tolerance`."""
+        return self.tolerated_error(tolerance)
+
     def is_tolerated(self, tolerance: Tolerance, model: FaultModel) -> bool:
-        return self.tolerated_error(tolerance) > 0
+        return self.largest_error(tolerance) > 0
 
     def exceeds_model(self, unit: Unit, cluster: ClusterState, model: FaultModel) -> bool:
         bounds = (self.tolerated_error(model.tolerance(cluster.groups[name])) for name in unit.nodes)
@@ -53,16 +60,17 @@ class ClockSkew(FaultType):
         def bound(name: str) -> float:
             if targeting.beyond_tolerance:
                 return requested
-            return min(requested, self.tolerated_error(targeting.tolerance_of(name)))
+            return min(requested, self.largest_error(targeting.tolerance_of(name)))
 
-        skewed = cluster.affected.get(self.name, ())
-        eligible = [name for name in sorted(cluster.groups) if name not in skewed and bound(name) > 0]
-        chosen = select_eligible(fault.on, eligible, cluster, random)
+        def rejection(name: str) -> str:
+            if bound(name) <= 0:
+                return f"the fault model excludes {self.name} on {name}" if requested > 0 else "its size is 0"
+            return self.former_refusal if name in cluster.affected.get(self.name, ()) else ""
+
+        unit = self.select_servers(fault, targeting, rejection)
         signs = CLOCK_SHAPES[fault.shape]
-        errors = {name: random.choice(signs) * int(random.uniform(0.5, 1) * bound(name)) for name in chosen}
-        nodes = tuple(errors)
-        downgraded = "" if nodes else "every clock that may go wrong is wrong already"
-        return Unit(fault=fault, nodes=nodes, chosen=nodes, amounts=tuple(errors.values()), downgraded=downgraded)
+        errors = {name: random.choice(signs) * int(random.uniform(0.5, 1) * bound(name)) for name in unit.nodes}
+        return replace(unit, nodes=tuple(errors), chosen=tuple(errors), amounts=tuple(errors.values()))
 
     def describe(self, unit: Unit) -> str:
         errors = zip(unit.nodes, unit.amounts, strict=True)
@@ -78,6 +86,7 @@ class ClockDrift(ClockSkew):
     required_fields = ("rate",)
     rate_range = (0.001, 0.5)
     rate_is_fraction = True
+    enabled_by = (("drift", 0.01),)
 
     def requested_error(self, fault: Fault) -> float:
         return fault.rate * SECOND
@@ -102,12 +111,17 @@ class ClockJump(ClockSkew):
     summary = "server clocks jump forward or backward; the jump is undone later"
     count_labels = ("clock jumped", "clocks jumped")
     required_fields = ("delay",)
+    enabled_by = (("clock_jumps", True),)
 
     def requested_error(self, fault: Fault) -> float:
         return fault.largest_jump
 
     def tolerated_error(self, tolerance: Tolerance) -> float:
-        return tolerance.jump
+        return inf if tolerance.clock_jumps else tolerance.jump
+
+    def largest_error(self, tolerance: Tolerance) -> float:
+        """Without a declaration, any jump is injected. A failure after it is then unconfirmed."""
+        return tolerance.jump if tolerance.clock_jumps is False else inf
 
     def format_error(self, amount: int) -> str:
         return ("+" if amount > 0 else "-") + format_milliseconds(abs(amount))

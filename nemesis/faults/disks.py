@@ -32,6 +32,7 @@ class DiskLoss(StorageFault):
     summary = "servers are killed and restarted with an empty disk"
     count_labels = ("node killed, its disk lost", "nodes killed, their disks lost")
     primitive = Primitive.DISK_LOSS
+    enabled_by = (("kill", 1), ("lose", 1))
     loses_durable_data = True
 
     def limit(self, tolerance: Tolerance) -> int:
@@ -62,6 +63,7 @@ class ReorderedWrites(StorageFault):
     summary = "servers are killed, and an arbitrary subset of their unsynced writes survives"
     count_labels = ("node killed in the middle of its writes", "nodes killed in the middle of their writes")
     primitive = Primitive.PARTIAL_WRITES
+    enabled_by = (("kill", 1), ("reorder", True))
 
     def limit(self, tolerance: Tolerance) -> int:
         return super().limit(tolerance) if tolerance.reorder or tolerance.torn else 0
@@ -84,6 +86,7 @@ class TornWrite(ReorderedWrites):
     summary = "like disk.reorder, but the last surviving write may also be torn"
     count_labels = ("node killed in the middle of a write", "nodes killed in the middle of a write")
     fallbacks = (ReorderedWrites(), Kill(), Pause())
+    enabled_by = (("kill", 1), ("torn", True))
 
     def limit(self, tolerance: Tolerance) -> int:
         return super().limit(tolerance) if tolerance.torn else 0
@@ -101,6 +104,7 @@ class PowerFailure(Termination):
     required_fields = ("delay",)
     optional_fields = ("rate",)
     has_separate_limit = True
+    enabled_by = (("power", 1),)
     interrupts_shutdowns = True
     acts_on_disk = True
 

@@ -17,7 +17,7 @@ Declarations depend on these fields of the `FaultModel`, which also has a `Toler
 """
 
 from abc import ABC, abstractmethod
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from random import Random
 from typing import Final
@@ -30,6 +30,7 @@ from splitbrain.systems.system import FaultModel, Share, Tolerance
 from ..cluster.primitives import ClientTimeouts, FaultPrimitives, Primitive
 from ..cluster.server_lifecycle import ServerLifecycle
 from ..cluster.state import ClusterState
+from ..cluster.target_selection import select_eligible
 from ..fault import NO_TARGET, Effect, Family, Fault, TriggerEvent, Unit
 
 SWARM: Final = "swarm"
@@ -74,6 +75,9 @@ class FaultType(ABC):
     first_planner = 1
     """The first planner version whose groups contain it. A new type sets this, so that released seeds do not change."""
 
+    enabled_by: Sequence[tuple[str, float]] = ()
+    """The fields of `Tolerance` that it needs, each with its least value. Refusals suggest them."""
+
     # The fields of `Fault` that not every type has.
     required_fields: Sequence[str] = ()
     optional_fields: Sequence[str] = ()
@@ -93,6 +97,9 @@ class FaultType(ABC):
     """What its end does to the servers that it stopped, as in `restart n1`. The default is `end of NAME`."""
     predicate = ""
     """What happened to a target, as in "n1 lost power". The default is "was hit by NAME"."""
+
+    former_refusal = ""
+    """The reason that releases up to 0.12 recorded for every refusal, if they had only one."""
 
     # Properties for reports and verdicts. family.py lists the types that have each of them.
     disturbs = True
@@ -155,6 +162,19 @@ class FaultType(ABC):
     @abstractmethod
     def resolve(self, fault: Fault, targeting: Targeting) -> Unit:
         """Select the fault's targets. `Unit.downgraded` explains any that the fault model excludes."""
+
+    def select_servers(self, fault: Fault, targeting: Targeting, rejection: Callable[[str], str]) -> Unit:
+        """Select among the servers for which `rejection` returns "". If that leaves none, give the reason."""
+        cluster = targeting.cluster
+        reasons = {name: rejection(name) for name in sorted(cluster.groups)}
+        eligible = [name for name, reason in reasons.items() if not reason]
+        if nodes := select_eligible(fault.on, eligible, cluster, targeting.random):
+            return Unit(fault=fault, nodes=nodes, chosen=nodes)
+        candidates = [name for name in map(str.strip, fault.on.split(",")) if name in reasons]
+        if not candidates and not eligible:
+            tolerant = [name for name in reasons if self.is_tolerated(targeting.tolerance_of(name), targeting.model)]
+            candidates = tolerant or [*reasons]
+        return Unit(fault=fault, downgraded=reasons[candidates[0]] if candidates else f"{fault.on} selects no server")
 
     def describe(self, unit: Unit) -> str:
         """Describe the targets. The history stores this text, so reword it only in display.py."""

@@ -30,6 +30,7 @@ CANNOT_HOLD: Final = "this network cannot hold data: use --mode real with --netw
 
 
 class LinkFault(FaultType):
+    enabled_by = (("cut", True),)
     resembles_network = True
 
     def is_tolerated(self, tolerance: Tolerance, model: FaultModel) -> bool:

@@ -26,6 +26,7 @@ class Deploy(GracefulRestart):
     primitive = Primitive.SHUTDOWNS
     groups = (SWARM,)
     first_planner = 9
+    enabled_by = (("deploy", True),)
 
     def is_tolerated(self, tolerance: Tolerance, model: FaultModel) -> bool:
         return model.foreign and super().is_tolerated(tolerance, model)
@@ -60,6 +61,7 @@ class MembershipChange(Termination):
     count_labels = ("member removed and added", "members removed and added")
     end_label = ""  # The server joins as a new member, which is no restart.
     primitive = Primitive.MEMBERS
+    enabled_by = (("kill", 1), ("members", 1))
     has_separate_limit = True
 
     def limit(self, tolerance: Tolerance) -> int:

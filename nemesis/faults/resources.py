@@ -2,25 +2,39 @@
 
 from typing import Final
 
+from msgspec.structs import replace
+
 from splitbrain.systems.system import FaultModel, Tolerance
 
 from ..cluster.primitives import Primitive, require
-from ..cluster.target_selection import select_eligible
+from ..cluster.state import ClusterState
 from ..fault import Effect, Fault, Unit
 from .fault_type import FaultType, Injection, Targeting, server_count
+from .stops import GroupState, Kill
+
+_ONE_SERVER: Final = "only one server at a time may have disk errors"
 
 
 class ResourceFault(FaultType):
+    former_refusal = "no server is left to hit"
+
     def resolve(self, fault: Fault, targeting: Targeting) -> Unit:
         """Select live servers that tolerate this fault and do not have it yet."""
         cluster = targeting.cluster
-        eligible = [
-            name
-            for name in sorted(cluster.up.difference(cluster.affected.get(self.name, ())))
-            if targeting.beyond_tolerance or self.is_tolerated(targeting.tolerance_of(name), targeting.model)
-        ]
-        nodes = select_eligible(fault.on, eligible, cluster, targeting.random)
-        return Unit(fault=fault, nodes=nodes, chosen=nodes, downgraded="" if nodes else "no server is left to hit")
+
+        def rejection(name: str) -> str:
+            if not targeting.beyond_tolerance and (reason := self.exceeded_limit(name, cluster, targeting.model)):
+                return reason
+            if name not in cluster.up:
+                return f"{name} is down"
+            return f"{name} already has such a fault" if name in cluster.affected.get(self.name, ()) else ""
+
+        return self.select_servers(fault, targeting, rejection)
+
+    def exceeded_limit(self, name: str, cluster: ClusterState, model: FaultModel) -> str:
+        """Return why the fault model does not allow this fault on the server now, or ""."""
+        is_tolerated = self.is_tolerated(model.tolerance(cluster.groups[name]), model)
+        return "" if is_tolerated else f"the fault model excludes {self.name} on {name}"
 
     def initial_count(self, unit: Unit) -> int:
         return 0
@@ -44,6 +58,7 @@ class SlowCpu(ResourceFault):
     rate_range = (0.2, 0.95)
     rate_is_fraction = True
     resembles_network = True
+    enabled_by = (("pause", 1),)
 
     def is_tolerated(self, tolerance: Tolerance, model: FaultModel) -> bool:
         return server_count(tolerance.pause) > 0
@@ -64,16 +79,34 @@ class OpenFileLimit(ResourceFault):
 
 
 class FailingCalls(ResourceFault):
-    """No fault model covers I/O errors, so a server is allowed to exit because of them."""
+    """The server may refuse requests or exit until its next start on a healthy disk (`ServerLifecycle.degraded`)."""
 
     primitive = Primitive.FILES
     groups = ("files",)
     required_fields = ("rate",)
     rate_range = (0.05, 1.0)
     acts_on_disk = True
+    enabled_by = (("kill", 1), ("disk_errors", True))
 
     def is_tolerated(self, tolerance: Tolerance, model: FaultModel) -> bool:
-        return False
+        return model.foreign and tolerance.disk_errors and server_count(tolerance.kill) > 0
+
+    def exceeded_limit(self, name: str, cluster: ClusterState, model: FaultModel) -> str:
+        if reason := super().exceeded_limit(name, cluster, model):
+            return reason
+        if others := sorted(cluster.degraded - {name}):
+            return f"{_ONE_SERVER}, and {others[0]} has not restarted since its errors"
+        return Kill().exceeded_limit(name, GroupState.around(name, cluster, model), cluster)
+
+    def exceeds_model(self, unit: Unit, cluster: ClusterState, model: FaultModel) -> bool:
+        return len(unit.nodes) > 1 or any(self.exceeded_limit(name, cluster, model) for name in unit.nodes)
+
+    def resolve(self, fault: Fault, targeting: Targeting) -> Unit:
+        unit = super().resolve(fault, targeting)
+        if targeting.beyond_tolerance or len(unit.nodes) < 2:
+            return unit
+        nodes = (targeting.random.choice(unit.nodes),)
+        return replace(unit, nodes=nodes, chosen=nodes, downgraded=f"no more, since {_ONE_SERVER}")
 
 
 class FailedSync(FailingCalls):

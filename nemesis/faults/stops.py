@@ -36,7 +36,7 @@ class GroupState(NamedTuple):
         is_whole_cluster = len(members) == len(cluster.groups)
         label = f"the {len(members)} servers" if is_whole_cluster else f"the {len(members)} in group {group}"
         # Starting servers count as down, because an external program may still be starting at the next fault.
-        down = (members - cluster.up) | (members & (cluster.starting - {name}))
+        down = (members - cluster.up) | (members & ((cluster.starting | cluster.degraded) - {name}))
         paused = members & cluster.paused
         return cls(label, model.tolerance(group), members, down, paused, down | paused | {name})
 
@@ -118,7 +118,10 @@ class Stop(FaultType):
         if model is None:
             return ""
         group = GroupState.around(name, cluster, model)
-        return self.exceeded_limit(name, group, cluster) or self.needed_data(name, cluster)
+        reason = self.exceeded_limit(name, group, cluster)
+        if reason and (degraded := sorted(group.down & cluster.degraded)) and self.limit(group.tolerance):
+            return f"{reason}, and {degraded[0]} counts as down until it restarts after its disk errors"
+        return reason or self.needed_data(name, cluster)
 
     def exceeded_limit(self, name: str, group: GroupState, cluster: ClusterState) -> str:
         """Describe the limit that stopping this server would exceed, or return ""."""
@@ -167,6 +170,7 @@ class Pause(Stop):
     optional_fields = ("outage",)
     extra_events = ("served",)
     resembles_network = True
+    enabled_by = (("pause", 1),)
 
     def limit(self, tolerance: Tolerance) -> int:
         return server_count(tolerance.pause)
@@ -203,6 +207,7 @@ class Termination(Stop):
     kills = True
     withholds_messages = True
     has_separate_limit = False
+    enabled_by: Sequence[tuple[str, float]] = (("kill", 1),)
 
     def limit(self, tolerance: Tolerance) -> int:
         return server_count(tolerance.kill)
@@ -271,6 +276,7 @@ class Crash(Termination):
     groups = (SWARM,)
     fallbacks = (Kill(), Pause())
     is_permanent = True
+    enabled_by = (("kill", 1), ("crash", 1))
 
     def limit(self, tolerance: Tolerance) -> int:
         return min(server_count(tolerance.crash), super().limit(tolerance))

@@ -1,7 +1,7 @@
 """Tracks the servers' roles, and builds the `ClusterState` from which a fault's targets are selected."""
 
 from collections import defaultdict
-from collections.abc import Mapping, Sequence, Set
+from collections.abc import Callable, Mapping, Sequence, Set
 
 from splitbrain.systems.system import FaultModel
 
@@ -32,6 +32,7 @@ class ClusterObserver:
         active: Mapping[int, Unit],
         targets: Mapping[int, tuple[str, ...]],
         losing_power: Set[str],
+        degraded: Callable[[], frozenset[str]],
         roles: RoleLog,
     ) -> None:
         self.servers_with_data_loss: frozenset[str] = frozenset()  # Hit by `disk.loss` or `corruption` in this run.
@@ -48,6 +49,7 @@ class ClusterObserver:
         self._active = active
         self._targets = targets
         self._losing_power = losing_power
+        self._degraded = degraded
 
     def observe(self, trigger_node: str | None, *, spares_restarts: bool = True) -> ClusterState:
         """Record every server's current role, and return the cluster's state."""
@@ -76,6 +78,7 @@ class ClusterObserver:
             clients=self._clients,
             up=serving | starting,
             starting=starting,
+            degraded=self._degraded(),
             shutting_down=shutdowns.interruptible - self._losing_power if shutdowns else frozenset(),
             paused=frozenset(name for name, server in live.items() if server.blocked),
             roles=roles,

@@ -1,4 +1,4 @@
-"""Decides whether a fault explains a server's exit. Only a disk stall or a fault beyond the fault model can.
+"""Decides whether a fault explains a server's exit. Only disk stalls, disk errors and faults beyond the model can.
 
 For example, a server may exit when its disk is full, but not because of a partition that it claims to tolerate. An
 explained exit does not end the run, and bench/checking/decision.py decides whether it may pass.
@@ -17,6 +17,8 @@ DEADLINE_DETECTION_NS: Final = SECOND
 """The time within which a server notices that a time skip has expired a deadline."""
 DISK_STALL: Final = "disk stall"
 """The explanation of an exit while a sync hangs. The run can then pass only with `Tolerance.watchdog`."""
+DISK_ERRORS: Final = "disk errors"
+"""The explanation of an exit after a failed write or sync that `Tolerance.disk_errors` covers."""
 
 
 def follows_time_skip(server: str, effects: Sequence[Effect], now: int) -> bool:

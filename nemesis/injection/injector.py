@@ -28,14 +28,14 @@ from ..cluster.primitives import FaultPrimitives, Named
 from ..cluster.role_log import RoleLog
 from ..cluster.server_lifecycle import ServerLifecycle
 from ..effects import new_effect
-from ..family import PERMANENT, type_of
+from ..family import FILE_ERRORS, PERMANENT, type_of
 from ..fault import Effect, Fault, FaultLocation, Trigger, TriggerEvent, Unit
 from ..faults.admin import operation_number
 from ..faults.fault_type import Injection
 from ..selection import tolerates
 from .armed import ArmedFault
 from .cluster_observer import ClusterObserver
-from .expected_exits import DISK_STALL, fault_explaining_exit, follows_time_skip
+from .expected_exits import DISK_ERRORS, DISK_STALL, fault_explaining_exit, follows_time_skip
 from .interface import Listener
 from .point_kinds import Point, kind_of
 from .point_selector import PointSelector
@@ -72,6 +72,7 @@ class FaultInjector:
         seed: int,
         beyond_tolerance: bool,
         is_handwritten: bool = False,
+        explains_refusals: bool = True,
     ) -> None:
         self.effects: dict[int, Effect] = {}
         self.armed: list[ArmedFault] = []
@@ -93,6 +94,7 @@ class FaultInjector:
         self._model = model.among(groups)
         self._seed = seed
         self._may_exceed_model = beyond_tolerance
+        self._explains_refusals = explains_refusals
         self._units_exceeding_model: set[int] = set()
         self._matcher = TriggerMatcher(primitives, self.effects, self._targets)
         self._role_log = RoleLog()
@@ -107,6 +109,7 @@ class FaultInjector:
             active=self._active,
             targets=self._targets,
             losing_power=self._lifecycle.losing_power,
+            degraded=self._lifecycle.degraded,
             roles=self._role_log,
         )
         self.role_changes = self._role_log.changes
@@ -125,6 +128,8 @@ class FaultInjector:
             unit = resolve(fault, cluster, self._model, random, beyond_tolerance=self._may_exceed_model)
             if self._may_exceed_model and type_of(unit.fault.family).exceeds_model(unit, cluster, self._model):
                 self._units_exceeding_model.add(fault.unit)
+            if not self._explains_refusals and (former := type_of(fault.family).former_refusal):
+                unit = replace(unit, downgraded="" if unit.nodes else former)
             if location and trigger in unit.nodes:
                 unit = replace(unit, place=location)
             if writes and unit.nodes == (trigger,):
@@ -141,6 +146,9 @@ class FaultInjector:
         fault_type.start(unit, effect, self._injection)
         if fault_type.loses_durable_data:
             self._observer.servers_with_data_loss |= set(unit.nodes)
+        if fault.family in FILE_ERRORS and fault.unit not in self._units_exceeding_model:
+            for name in unit.nodes:
+                self._lifecycle.record_disk_errors(name, effect)
         if fault.until is not None and not fault.until_served:  # The runner decides when clients are served.
             self._add_trigger(ArmedFault(fault, fault.until, ends=True))
         if unit.deposes:  # An outage that has hit a leader.
@@ -182,6 +190,7 @@ class FaultInjector:
         for unit_id in list(self._active):
             self._end(unit_id)
         self._lifecycle.restart_all_exited()
+        self._lifecycle.restart_degraded()
 
     def is_busy(self) -> bool:
         """Return whether a fault cannot end yet. If so, `heal` must be called again later."""
@@ -215,7 +224,7 @@ class FaultInjector:
         self._lifecycle.mark_serving(name)
 
     def exit_ignore_reason(self, name: str) -> str:
-        """Return the family of a fault that permits the server to exit, or "" (see expected_exits.py)."""
+        """Return the fault type or `DISK_ERRORS` that permits the server to exit, or "" (see expected_exits.py)."""
         if self.is_damaged(name):
             return "corruption"
         tolerance = self._model.tolerance(self._groups.get(name, ""))
@@ -224,7 +233,8 @@ class FaultInjector:
             return "idle"
         on_server = (effect for effect in effects if name in effect.targets)
         untolerated = {effect.unit for effect in on_server if not tolerates(tolerance, effect.family, self._model)}
-        return fault_explaining_exit(name, effects, untolerated | self._units_exceeding_model, self._time.now)
+        family = fault_explaining_exit(name, effects, untolerated | self._units_exceeding_model, self._time.now)
+        return family or (DISK_ERRORS if self._lifecycle.has_had_disk_error(name) else "")
 
     def roles(self) -> dict[str, str]:
         """Return the role that each live server reports for itself."""

@@ -19,14 +19,14 @@ from random import Random
 from msgspec.structs import replace
 
 from splitbrain.errors import UsageError
-from splitbrain.support.units import MILLISECOND
+from splitbrain.support.units import MILLISECOND, SECOND
 from splitbrain.systems.system import FaultModel
 from splitbrain.systems.traits import serves_during_faults
 
 from ..family import FAMILIES, KILLS, PERMANENT, Family
 from ..fault import Fault, Trigger
 from ..sampling import log_uniform
-from ..selection import DEMANDS, PATTERNS, PLANNER, is_swarm, limit, parse
+from ..selection import DEMANDS, PATTERNS, PLANNER, has_declared_jumps, is_swarm, limit, parse
 from .episodes import episode_faults
 from .late_responses import late_responses
 from .parameters import ScheduleContext
@@ -37,6 +37,8 @@ BASIC_FAULTS = ("partition", "kill", "pause", "messages.loss", "messages.duplica
 """The common fault types, which overlap in a schedule's episodes."""
 SCHEDULE_LENGTH_NS = 10_000 * MILLISECOND
 """The approximate length of one schedule. Each has separate parameters, fault types and patterns."""
+UNBOUNDED_JUMP_RANGE_NS = (100 * MILLISECOND, 3600 * SECOND)
+"""The sizes of the jumps of `--faults clock`, if the fault model has no `jump`."""
 LONGER = 3
 """A long run has faults for this multiple of its expected time, because unserved clients send fewer requests."""
 OVERTIME = 1.25
@@ -125,7 +127,11 @@ def plan(
 
     if version > 2:
         planned = _with_far_jumps(planned, model, random)
-    return tuple(planned if model.tempo == 1 else (_stretched(fault, model.tempo) for fault in planned))
+    if model.tempo != 1:
+        planned = [_stretched(fault, model.tempo) for fault in planned]
+    if beyond_tolerance:
+        return tuple(planned)
+    return tuple(_sized_jump(fault, model, random) if fault.family == "clock.jump" else fault for fault in planned)
 
 
 def upgrades(servers: Sequence[str], duration: int, first: int, tempo: float) -> tuple[Fault, ...]:
@@ -152,7 +158,17 @@ def clock_step(model: FaultModel, random: Random) -> int:
 
 
 def _furthest_jump(model: FaultModel) -> int:
-    return max((tolerance.jump for tolerance in model.groups.values()), default=0)
+    tolerances = model.groups.values()
+    bounds = [tolerance.jump for tolerance in tolerances if tolerance.clock_jumps is None]
+    return min(bounds) if bounds else max((tolerance.jump for tolerance in tolerances), default=0)
+
+
+def _sized_jump(jump: Fault, model: FaultModel, random: Random) -> Fault:
+    """Keep a jump within `Tolerance.jump` if `clock_jumps` is undeclared. Without any bound, vary its size widely."""
+    if not has_declared_jumps(model):
+        return replace(jump, delay=int(log_uniform(random, *UNBOUNDED_JUMP_RANGE_NS)))
+    is_undeclared = any(tolerance.clock_jumps is None for tolerance in model.groups.values())
+    return replace(jump, delay=min(jump.delay, _furthest_jump(model))) if is_undeclared else jump
 
 
 def _with_far_jumps(faults: list[Fault], model: FaultModel, random: Random) -> list[Fault]:

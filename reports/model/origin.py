@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from splitbrain.checkers.models.stale_or_lost import STALE, UNDECIDED
 from splitbrain.nemesis.family import FAMILIES
-from splitbrain.nemesis.injection.expected_exits import DISK_STALL
+from splitbrain.nemesis.injection.expected_exits import DISK_ERRORS, DISK_STALL
 from splitbrain.systems.log_patterns import IGNORE_IN_LOG
 
 CRASH: Final = "crash"
@@ -108,7 +108,7 @@ def may_excuse(excuse: str, origin: Origin | None) -> bool:
         exception = origin.reason.partition(":")[0]
         has_stack_trace = origin.file and not exception.endswith(INTERRUPTIONS)
         return not (has_stack_trace or origin.died_of("SIGABRT", "SIGBUS"))
-    return excuse in (ROUTINE, DISK_STALL, IGNORE_IN_LOG, *FAMILIES)
+    return excuse in (ROUTINE, DISK_STALL, DISK_ERRORS, IGNORE_IN_LOG, *FAMILIES)
 
 
 def exit_name(code: int) -> str:

@@ -12,7 +12,7 @@ from splitbrain.support.units import SECOND, Duration, length_of, seconds_of
 
 from ..admin import is_function_of_site, operations_of
 from ..database import SERVER, Adapter, Check, Group, Site, supports_membership_changes
-from ..groups import adapters_in, defines, is_application
+from ..groups import adapters_in, defines, is_application, is_declared_store
 from ..knobs import Knob
 from ..node import ClientNode, Node
 from ..system import (
@@ -38,6 +38,8 @@ MINORITY = Tolerance(kill=one_or_minority, pause=one_or_minority, cut=True, powe
 """The fault model of a database with majority quorums, or with a single server."""
 MINORITY_WITHOUT_EXPIRY = replace(MINORITY, expiry=False)
 """The same for a database that stores the test's data without a lease or a TTL."""
+DEFAULT_TOLERANCE = replace(MINORITY, disk_errors=True, clock_jumps=None)
+"""The fault model of a user's database or store that declares none. Applications and course labs get `MINORITY`."""
 
 
 def external(
@@ -50,7 +52,7 @@ def external(
     options: Mapping[str, tuple[str, ...]] = MappingProxyType({}),
     knobs: Mapping[str, Knob] = MappingProxyType({}),
     after_start: Callable[[Site], object] | None = None,
-    tolerance: Tolerance = MINORITY,
+    tolerance: Tolerance = DEFAULT_TOLERANCE,
     liveness: Duration | None = DEFAULT_LIVENESS_NS,
     failover: Duration | None = None,
     tempo: float = 4.0,
@@ -81,7 +83,7 @@ def external(
         after_start: Called with each server's `Site` after `set_up`, and after each restart once it is `ready`, until
             it succeeds.
         tolerance: The faults that the servers tolerate. By default, a minority (at least one server) may be killed or
-            paused, all may lose power, and links may be cut.
+            paused, all may lose power, one may have disk errors, and links may be cut. `clock_jumps` is undeclared.
         liveness: The time after the faults within which every client must be served again. None excuses a run that does
             not recover: see docs/reference/results.md#liveness.
         failover: The longest time needed to replace a leader that is down; 0 means never. None means unknown, unless
@@ -102,15 +104,21 @@ def external(
     if after_start is not None:
         database = copy(database)  # Several systems may share the adapter.
         object.__setattr__(database, "_after_start_step", after_start)  # It may be a frozen dataclass.
+    failover = database.failover if failover is None else failover
+    # An application consists of interdependent services, such as an API and its database, instead of replicas.
+    application = is_application(database, failover)
+    if tolerance is DEFAULT_TOLERANCE and application and not is_declared_store(database):
+        tolerance = MINORITY
+    if tolerance is DEFAULT_TOLERANCE and any(
+        each.tolerance and each.tolerance.jump for each in database.groups.values()
+    ):
+        tolerance = replace(tolerance, clock_jumps=False)  # The user has declared which clocks may jump.
     if supports_membership_changes(database) and not tolerance.members:
         tolerance = replace(tolerance, members=one_of_many)
     groups = {name: _tolerance_of(group, tolerance) for name, group in database.groups.items()} or {SERVER: tolerance}
     workload_list = (
         list(workloads) if isinstance(workloads, Iterable) and not isinstance(workloads, str) else [workloads]
     )
-    failover = database.failover if failover is None else failover
-    # An application consists of interdependent services, such as an API and its database, instead of replicas.
-    application = is_application(database, failover)
     if application and defines(database, "checks"):
         # Each group has a fixed size, so this number does not change the deployment.
         servers = max(group.servers or 1 for group in database.groups.values())

@@ -13,7 +13,7 @@ from splitbrain.support.module_path import add_project_folder
 
 from ..database import Adapter, Connection, Refused, Site, close_connection
 from ..external.cluster_client import ClusterClient, Status, Statuses
-from ..external.declare import external
+from ..external.declare import MINORITY, external
 
 
 class OwnClient(ClusterClient):
@@ -40,7 +40,7 @@ class OwnClient(ClusterClient):
         database = Adapter()
         for declared in ("refused", "unknown", "shares_memory"):
             setattr(database, declared, getattr(self._own, declared, getattr(database, declared)))
-        self.system = external(name, name, database, workloads=("register",))
+        self.system = external(name, name, database, workloads=("register",), tolerance=MINORITY)
 
     def __reduce__(self) -> tuple[type["OwnClient"], tuple[str, str]]:
         """Pickle by name, so that each worker creates its own instance of the user's class."""

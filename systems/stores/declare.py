@@ -16,7 +16,7 @@ from splitbrain.support.units import Duration
 from ..admin import steps_of
 from ..course_lab import CourseLab
 from ..database import SERVER, Adapter, AdminStep, Group, Program, Site
-from ..external.declare import MINORITY, deploy, external, require_start_step
+from ..external.declare import DEFAULT_TOLERANCE, MINORITY, deploy, external, require_start_step
 from ..knobs import Knob, require_knobs
 from ..log_patterns import FailOnLog
 from ..system import DEFAULT_LIVENESS_NS, NamedWorkload, System, Tolerance
@@ -66,7 +66,7 @@ def store(
     workloads: Sequence[str | NamedWorkload] = (),
     options: Mapping[str, tuple[str, ...]] = {},
     knobs: Mapping[str, Knob] = {},
-    tolerance: Tolerance = MINORITY,
+    tolerance: Tolerance = DEFAULT_TOLERANCE,
     liveness: Duration | None = DEFAULT_LIVENESS_NS,
     failover: Duration | None = None,
     starts_within: Duration | None = None,
@@ -174,6 +174,8 @@ def store(
     adapter.groups = _starting_in_turn(groups) if join or "join" in kinds else groups
     adapter.programs = _programs(adapter.command.values(), source.parent)
     adapter.starts_within = starts_within or Adapter.starts_within
+    if lab is not None and tolerance is DEFAULT_TOLERANCE:
+        tolerance = MINORITY
     system = external(
         name or source.stem,
         "a key-value store",
@@ -182,7 +184,7 @@ def store(
         workloads=_workloads(workloads, kinds),
         options=options,
         knobs=knobs,
-        tolerance=tolerance if durable else replace(tolerance, kill=0, power=0),
+        tolerance=tolerance if durable else replace(tolerance, kill=0, power=0, disk_errors=False),
         liveness=liveness,
         failover=failover,
         servers=servers,

@@ -1,14 +1,15 @@
 """Interprets `Tolerance.expiry`, which says whether skipped time may make a correct system fail."""
 
 from collections.abc import Iterable, Mapping
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass
 
 from splitbrain.reports.model.failure import Failure
 from splitbrain.reports.model.record import Crash
-from splitbrain.systems.system import System, Tolerance, deployment_of
+from splitbrain.systems.system import System, deployment_of
 
 from ...definition import catalogue
 from ...definition.test import Test
+from .declarations import declaration_with
 
 
 @dataclass(frozen=True)
@@ -39,14 +40,7 @@ class ExpiryDeclarations:
         template = "declare `{}` if a lease, deadline or TTL expires by design, or `{}` to count this as a failure"
         if catalogue.is_simulated_compose_file(self.test.system, self.test.world):
             return template.format("x-splitbrain: {expiry: true}", "{expiry: false}")
-        tolerances = self.system.fault_model.among(self.groups).groups
-        # A `Tolerance` with only `expiry` would replace the default one, and so turn off all kills and pauses.
-        declarations = {group: _with_expiry(each) for group, each in tolerances.items() if each.expiry is None}
-        if len(tolerances) == 1 and self.system.database is not None:  # `store()` and `external()` have this keyword.
-            declaration = f"tolerance={''.join(declarations.values())}"
-        else:
-            declaration = ", ".join(f'"{group}": {text}' for group, text in declarations.items())
-        return template.format(declaration, "expiry=False")
+        return template.format(declaration_with(self.test, expiry=True), "expiry=False")
 
     def _of_failure(self, failure: Failure) -> bool | None:
         """A crash belongs to one server. Any other failure may come from any server."""
@@ -59,10 +53,3 @@ class ExpiryDeclarations:
         if True in declared:
             return True
         return None if None in declared else False
-
-
-def _with_expiry(tolerance: Tolerance) -> str:
-    """Return the call that declares expiry, such as `Tolerance(kill=1, pause=1, expiry=True)`."""
-    defaults = asdict(Tolerance())
-    arguments = (f"{name}={value}" for name, value in asdict(tolerance).items() if value != defaults[name])
-    return f"Tolerance({', '.join((*arguments, 'expiry=True'))})"

@@ -12,6 +12,8 @@ interdependent services, such as those of a compose file.
 from collections.abc import Callable, Iterator, Sequence
 from typing import Final
 
+from msgspec.structs import replace
+
 from splitbrain.checkers.stats import MIN_INVOCATIONS
 from splitbrain.histories.history import History
 from splitbrain.nemesis.display import format_fault_detail
@@ -24,6 +26,7 @@ from splitbrain.reports.model.record import Grade
 from splitbrain.systems.traits import has_compound_operations, has_verified_declaration, serves_during_faults
 
 from .fault_coverage import is_any_tested
+from .missed_faults import refusal_advice
 from .missed_recovery import (
     PARTLY_STOPPED_SERVING,
     STOPPED_SERVING,
@@ -100,7 +103,8 @@ def _reasons(run: RunMetrics) -> Iterator[InconclusiveReason]:
         finished.history, finished.faults, finished.effects, must_serve_until, finished.summary.slow_starts
     )
     if fault_reason:
-        yield fault_reason
+        advice = refusal_advice(run) if none_had_effect(finished.faults, finished.effects) else ()
+        yield replace(fault_reason, sentence="; ".join((fault_reason.sentence, *advice)))
     if healed_at is None or run.has_fixed_requests:
         return
     # The test asked for thread suspensions ("stalls"), but none occurred.

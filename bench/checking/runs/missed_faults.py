@@ -16,6 +16,7 @@ from splitbrain.nemesis.selection import NONE, SWARM, families_named
 from splitbrain.reports.model.caveat import Caveat
 from splitbrain.support.lists import listed
 
+from .declarations import enabling_advice
 from .run_metrics import RunMetrics
 
 
@@ -30,6 +31,13 @@ def missed_faults(run: RunMetrics) -> tuple[Caveat, ...]:
         "fault-weakened": _weakened_in_schedule(run),
     }
     return tuple(Caveat(code, text) for code, text in texts.items() if text)
+
+
+def refusal_advice(run: RunMetrics) -> list[str]:
+    """Return the declarations that would allow the user's refused or weakened faults."""
+    limited = {effect.unit for effect in run.finished.effects if effect.downgraded}
+    advice = (enabling_advice(run, fault) for fault in run.test.schedule if fault.unit in limited)
+    return [*dict.fromkeys(filter(None, advice))]
 
 
 def _unfired_in_schedule(run: RunMetrics) -> Iterator[str]:
@@ -90,6 +98,7 @@ def _weakened_in_schedule(run: RunMetrics) -> str:
         f"fault {effect.unit} ({effect.family}) was limited: {format_fault_detail(effect.downgraded)}"
         for effect in weakened
     ]
+    changes += refusal_advice(run)
     if changes and not run.test.beyond_tolerance:
         changes.append("--beyond-tolerance lifts the limits of the fault model")
     return "; ".join(changes)

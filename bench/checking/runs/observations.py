@@ -1,9 +1,12 @@
 """Lists a run's failures, each with the limits that may explain it. decision.py decides which of them count."""
 
+import re
 from collections.abc import Iterator, Sequence
 
+from msgspec.structs import replace
+
 from splitbrain.checkers.verdict import Verdict
-from splitbrain.nemesis.injection.expected_exits import DISK_STALL
+from splitbrain.nemesis.injection.expected_exits import DISK_ERRORS, DISK_STALL
 from splitbrain.reports.model import reason_codes
 from splitbrain.reports.model.failure import Failure, FailureSource, failure_from
 from splitbrain.reports.model.origin import may_excuse
@@ -11,8 +14,10 @@ from splitbrain.reports.model.record import Crash, Finding, Liveness
 from splitbrain.systems.log_patterns import IGNORE_IN_LOG
 
 from ...definition.catalogue import TESTS
+from ...runtimes.crashes.error_kinds import GO_RUNTIME_ERROR
 from ..decision import Explanation, Observed
 from ..grades import failure_sentences
+from .declarations import declaration_with
 from .expiry import ExpiryDeclarations
 from .failed_programs import early_failure
 from .missed_recovery import missed_recovery
@@ -32,13 +37,15 @@ def observed_failures(run: RunMetrics, verdicts: Sequence[Verdict], findings: Se
         startup = Explanation(reason_codes.EARLY_TEST_FAILURE, f"{sentence}; {advice}")
         observed.append(Observed(sentence, program.f, explanations=(startup,)))
     if unrecovered := missed_recovery(run):
-        observed.append(unrecovered)
+        jump = _undeclared_jump(summary.ended_at, unrecovered.sentence, run)
+        observed.append(replace(unrecovered, explanations=(*jump, *unrecovered.explanations)))
     return observed
 
 
 def _observed(source: FailureSource, sentence: str, run: RunMetrics) -> Observed:
     failure = failure_from(source, run.finished.history, run.finished.summary.ended_at)
     explanations = (
+        *_undeclared_jump(failure.time, sentence, run),
         *_recorded_explanations(source, run),
         *refused_move_explanations(failure, run),
         *_scheduled_expiry(failure, sentence, run),
@@ -80,8 +87,28 @@ def _of_exit(crash: Crash, run: RunMetrics) -> Explanation:
         question = f"after skipped time, {crash.sentence}; {ExpiryDeclarations.of(run.test).advice()}"
         remark = f"after skipped time, which may trigger the declared expiry, {exits}"
         return Explanation(reason_codes.SKIPPED_TIME, question, remark, run.tolerance_of(crash.node).expiry)
+    if crash.excuse == DISK_ERRORS:
+        is_deliberate = not re.search(GO_RUNTIME_ERROR, crash.origin.reason if crash.origin else "")
+        return Explanation(remark=f"after its disk errors, as `disk_errors` allows, {exits}", is_declared=is_deliberate)
     remark = f"after {crash.excuse}, which is outside the fault model, {exits}"
     return Explanation(remark=remark, is_declared=True, covers_bug_signals=crash.excuse == "corruption")
+
+
+def _undeclared_jump(time: int, sentence: str, run: RunMetrics) -> Iterator[Explanation]:
+    """Explain a failure at `time` by an earlier jump of a clock on which the system may rely."""
+    begun = {effect.unit for effect in run.finished.effects if effect.started is not None and effect.started <= time}
+    jumps = (
+        (run.tolerance_of(server), abs(amount))
+        for unit in run.finished.summary.units
+        if unit.fault.family == "clock.jump" and unit.fault.unit in begun
+        for server, amount in zip(unit.nodes, unit.amounts, strict=True)
+    )
+    if not run.test.beyond_tolerance and any(each.clock_jumps is None and size > each.jump for each, size in jumps):
+        advice = (
+            f"declare `{declaration_with(run.test, clock_jumps=True)}` to count this as a failure, "
+            f"or `{declaration_with(run.test, clock_jumps=False)}` if the system relies on its wall clock"
+        )
+        yield Explanation(reason_codes.CLOCK_JUMP, f"after a clock jump, {sentence}; {advice}")
 
 
 def _scheduled_expiry(failure: Failure, sentence: str, run: RunMetrics) -> Iterator[Explanation]:

@@ -98,6 +98,11 @@ class DatabaseSupervisor(Supervisor[Server]):
         effect.count += disk.count - before
         disk.set()  # Without arguments, no call fails.
 
+    def has_failed_call(self, name: str) -> bool:
+        disk = self.states[name].disk
+        counts = (before for (server, _), (_, before) in self._disk_faults.items() if server == name)
+        return disk is not None and any(disk.count > before for before in counts)
+
     def drift(self, name: str, gain: int) -> None:
         self.states[name].drift(gain)
 

@@ -19,8 +19,9 @@ from typing import Final, Protocol
 
 from splitbrain.nemesis.family import FILE_ERRORS
 from splitbrain.nemesis.fault import Effect
+from splitbrain.nemesis.injection.expected_exits import DISK_ERRORS
 from splitbrain.reports.model.ignored_error import IgnoredError, IgnoreReason
-from splitbrain.reports.model.origin import ABORT, Origin
+from splitbrain.reports.model.origin import ABORT, BUG_REPORTS, Origin
 from splitbrain.support.units import SECOND
 from splitbrain.systems.framework import Framework
 from splitbrain.systems.log_patterns import IGNORE_IN_LOG, LogPatterns
@@ -293,6 +294,8 @@ class LogWatcher:
         if not watched.held or watched.held[-1].stamp.read_at <= now - SETTLE_NS:
             return
         report, _, circumstances = watched.held[-1]
+        if crash.ignore_reason == DISK_ERRORS and report.kind in BUG_REPORTS:
+            return
         if report.is_in_main_thread or crash.ignore_reason in ("", circumstances.excuse):
             watched.held.pop()
             watched.seen.remove((report.origin, circumstances.excuse))

@@ -1,0 +1,55 @@
+"""Formats the `Tolerance` that a user should declare.
+
+It is always complete, because a `Tolerance` with only one field would replace the default, and so turn off all kills.
+"""
+
+from collections.abc import Mapping
+from dataclasses import asdict, replace
+
+from splitbrain.nemesis.family import type_of
+from splitbrain.nemesis.fault import Fault
+from splitbrain.systems.system import Tolerance, deployment_of
+
+from ...definition import catalogue
+from ...definition.test import Test
+from .run_metrics import RunMetrics
+
+
+def declaration_with(test: Test, **changes: object) -> str:
+    """Return the system's declaration with changed fields, as in `tolerance=Tolerance(kill=1, disk_errors=True)`.
+
+    Of several groups, it lists those that leave such a field undeclared, or else those that would change.
+    """
+    system = catalogue.system(test.system, test.world, test.workload, test.options)
+    groups = deployment_of(system, test.servers, test.bug, test.options).groups
+    fields = {group: asdict(each) for group, each in system.fault_model.among(groups).groups.items()}
+    if len(fields) == 1 and system.database is not None:  # `store()` and `external()` have this keyword.
+        return f"tolerance={_call(next(iter(fields.values())), changes)}"
+    undeclared = [group for group, each in fields.items() if any(each[name] is None for name in changes)]
+    changed = [group for group, each in fields.items() if each | changes != each]
+    return ", ".join(f'"{group}": {_call(fields[group], changes)}' for group in undeclared or changed or fields)
+
+
+def enabling_advice(run: RunMetrics, fault: Fault) -> str:
+    """Name the declaration that allows a refused fault. Return "" if it is allowed, or the user has none to edit."""
+    test, fault_type = run.test, type_of(fault.family)
+    if catalogue.bundled(test.system) or test.beyond_tolerance or run.system.lab or run.system.cluster:
+        return ""
+    if catalogue.is_simulated_compose_file(test.system, test.world):
+        return ""
+    groups = deployment_of(run.system, test.servers, test.bug, test.options).groups
+    # The declared model, because a mode may have narrowed that of the run.
+    declared = catalogue.system(test.system, test.world, test.workload, test.options).fault_model
+    model = replace(run.system.fault_model, groups=declared.groups).among(groups)
+    named = [name for name in map(str.strip, fault.on.split(",")) if name in groups]
+    tolerances = [model.tolerance(groups[name]) for name in named or groups]
+    if any(fault_type.is_tolerated(tolerance, model) for tolerance in tolerances):
+        return ""
+    missing = {field: least for field, least in fault_type.enabled_by if not getattr(tolerances[0], field)}
+    return f"to allow {fault.family}, declare `{declaration_with(test, **missing)}`" if missing else ""
+
+
+def _call(fields: Mapping[str, object], changes: Mapping[str, object]) -> str:
+    defaults = asdict(Tolerance())
+    kept = {name: value for name, value in fields.items() if value != defaults[name] and name not in changes}
+    return f"Tolerance({', '.join(f'{name}={value}' for name, value in {**kept, **changes}.items())})"
