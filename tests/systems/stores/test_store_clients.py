@@ -11,6 +11,7 @@ from store_clients import Client, Servers
 from splitbrain import Command, ContractError, Http, Lines, Redis, Refused, Site, Unknown, store
 from splitbrain.reports.counterexample.responses import response_lines
 from splitbrain.systems.stores.adapter import may_contact_any_server
+from splitbrain.systems.stores.responses import Response, matches, phrase_expression
 
 HTTP = Http(write="PUT /kv/{key} {value}", read="GET /kv/{key}", not_leader=409)
 LINES = Lines(write="set {key} {value}", read="get {key}", missing="none", not_leader="follower")
@@ -261,3 +262,10 @@ def test_http_asks_for_an_uncompressed_response(headers: dict[str, str], expecte
     servers = Servers(n1=[http(200, "1")])
     assert Client(replace(HTTP, headers=headers), servers)("read") == 1
     assert re.findall(rb"Accept-Encoding: (\S+)", servers.requests[0]) == [expected]
+
+
+@pytest.mark.parametrize("phrase", ["Not Leader", "not-leader", '"ok": 1', "{key} gone", "k", "7_{value}", "\u017f"])
+@pytest.mark.parametrize("text", ["NOT LEADER", "not-leader", '{"ok":1}', "x gone", "\N{KELVIN SIGN}", "7_8", "s", ""])
+def test_a_phrase_matches_a_long_response_as_its_expression_does(phrase: str, text: str) -> None:
+    response = Response(f"{'0 ' * 500}{text}")
+    assert matches(phrase, response) == matches(phrase_expression(phrase), response)
