@@ -57,13 +57,13 @@ class InlineMachine:
         self._loop.wake(self._number)
 
     def kill(self) -> None:
-        """Stop the program and close its connections. Any of the bench's threads may call this."""
+        """Stop the program and close its connections. Any task of the clock may call this."""
         self._is_killed = True
         self._loop.kill(self._number)
         self._loop.schedule(0, self._clean_up, ())
 
     def close(self) -> None:
-        """Unwind the program. A greenlet belongs to one thread, so only the main thread may call this."""
+        """Unwind the program. A greenlet belongs to one thread, so only the run's thread may call this."""
         self._is_killed = True
         if self._greenlet:  # true only if it has started and not ended
             self._greenlet.parent = getcurrent()

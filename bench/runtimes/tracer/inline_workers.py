@@ -55,7 +55,7 @@ class InlineWorker:
         self._adapter = adapter
         self._clock = clock
         self._alarm: Callable[[], None] | None = None
-        """Wakes the thread that waits in `poll`, if any."""
+        """Wakes the task that waits in `poll`, if any."""
         self._requests: deque[bytes] = deque()
         self._messages: deque[object] = deque()
 

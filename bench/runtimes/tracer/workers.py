@@ -114,7 +114,7 @@ class TracedPipe:
         self._socket = end
         self._clock = clock
         self._wake = wake
-        self._alarm: Callable[[], None] | None = None  # Ends the wait of a thread that is in `poll`.
+        self._alarm: Callable[[], None] | None = None  # Ends the wait of a task that is in `poll`.
         self._unsent = bytearray()
         self._unread = bytearray()
         self._messages: deque[bytes] = deque()
