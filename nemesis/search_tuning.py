@@ -49,6 +49,16 @@ MAX_SCENES: Final = 70
 CHURN_KEYS: Final = 16
 """The number of keys in a churn run. A step writes three, so a key is not reused before an absent server returns."""
 
+# Walks (bench/search/walks/planning.py, sizes.py)
+
+COMBINED_STEPS: Final = 24
+NARROW_STYLES: Final = 5
+"""The length of a combined walk, and that of a narrow one in styles. Each run draws its own knobs and pairs."""
+FURTHER_CHOICES: Final = (1, 2, 3)
+"""The number of random activities, and of random faults, that a combined walk adds to its rarest pair."""
+WALK_CLIENTS_PER_SERVER: Final = 3
+"""Some clients wait long for a response, and the others must still be able to reach their server."""
+
 # Planning a crash-point run (bench/search/crash_points/planning.py, coverage_table.py)
 
 MAX_CRASH_POINT_FAULTS: Final = 16

@@ -80,6 +80,8 @@ if TYPE_CHECKING:
     from .nemesis.plan import Plan as Plan
     from .nemesis.plan import Stalls as Stalls
     from .nemesis.scene import Scene as Scene
+    from .nemesis.walk_steps import CombinedStep as CombinedStep
+    from .nemesis.walk_steps import NarrowStep as NarrowStep
     from .reports.model.record import RunRecord as RunRecord
     from .support.units import SECOND as SECOND
     from .systems.course_lab import CourseLab as CourseLab
@@ -142,6 +144,7 @@ _MODULES = {
     "nemesis.fault": ("Effect", "Fault", "Trigger", "Unit"),
     "nemesis.plan": ("Aim", "Outline", "Plan", "Stalls"),
     "nemesis.scene": ("Scene",),
+    "nemesis.walk_steps": ("CombinedStep", "NarrowStep"),
     "reports.model.record": ("RunRecord",),
     "support.units": ("SECOND",),
     "systems.course_lab": ("CourseLab",),
@@ -185,6 +188,8 @@ _LATER = {
     "PerKey",
     "Plan",
     "Scene",
+    "CombinedStep",
+    "NarrowStep",
     "Stalls",
     "Repeat",
     "campaign_results",

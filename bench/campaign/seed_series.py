@@ -99,7 +99,8 @@ class SeriesRunner:
         finally:
             for row in self._early.unfinished():
                 self._on_result(row)
-            self._search.save(last=self._series.count - 1)
+            # After a failure, the same command should make the same runs again.
+            self._search.save(last=self._series.count - 1, advances=not self._series.tally.failures)
             if self._series.count:
                 self._series.tally.outlook = self._outlook()
 

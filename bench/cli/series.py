@@ -111,9 +111,8 @@ class Series:
         if self._announced is None or (is_certain(row) and not is_certain(self._announced)):
             self._announced = row
             # Reruns will look for the cause, unless the failure goes straight to the shrinker.
-            will_rerun = (
-                is_certain(row) and isinstance(row.effort, SearchCost) and row.effort.kind in ("aimed", "walk", "stall")
-            )
+            localizing_kinds = ("aimed", "walk", "stall", "narrow", "combined")
+            will_rerun = is_certain(row) and isinstance(row.effort, SearchCost) and row.effort.kind in localizing_kinds
             is_brief = is_certain(row) and not self._verbose
             notice = failure_notice(row.seed_label, row.found_by) if is_brief else early_sentence(row)
             announce(notice)

@@ -225,6 +225,8 @@ def _progress(result: RunResult) -> str:
     faults = pluralize(result.record.faults_begun, "fault")
     if result.plan.walk:
         length = f"{pluralize(len(result.plan.walk), 'step')} of quorum churn"
+    elif result.plan.steps:
+        length = f"a walk of {pluralize(len(result.plan.steps), 'step')}"
     else:
         length = f"{result.test.time / SECOND:.1f} s of simulated time"
     return f"it fails with {operations} and {faults} in {length}"

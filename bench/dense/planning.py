@@ -52,7 +52,7 @@ def walks_of(test: Test) -> Iterator[Walk]:
         random = stream(test.seed, "nemesis", "dense", str(number))
         steps: list[Step] = []
         for _ in range(theme.styles):
-            steps += _steps_of_style(theme, random.choice(groups), families, random)
+            steps += steps_of_style(theme, random.choice(groups), families, random)
         message_faults = [fault for fault in theme.message_faults if fault.family in families]
         yield Walk(
             seed=test.seed,
@@ -63,7 +63,9 @@ def walks_of(test: Test) -> Iterator[Walk]:
         )
 
 
-def _steps_of_style(theme: Theme, group: str, families: Collection[str], random: Random) -> Iterator[Step]:
+def steps_of_style(theme: Theme, group: str, families: Collection[str], random: Random) -> Iterator[Step]:
+    """Yield a few steps from one draw of the theme's probabilities."""
+
     def choices(weights: Mapping[Choice, int]) -> Iterator[Choice]:
         scaled = [weight * random.uniform(MIN_WEIGHT_FACTOR, 1) for weight in weights.values()]
         return iter(random.choices(list(weights), scaled, k=STEPS_PER_STYLE))

@@ -65,8 +65,8 @@ class FailedRun:
             faults,
             self._traffic,
             self.minimal,
-            # Only a quorum churn run has `changes`.
-            is_scripted=bool(run.summary.changes),
+            # Only a quorum churn run has `changes`, and only a walk has `steps`.
+            is_scripted=bool(run.summary.changes or run.summary.steps),
             messages=self._messages,
             execution=execution or Execution(),
             exchanges=run.summary.exchanges,

@@ -13,6 +13,7 @@ from splitbrain.histories.event import Event, Invocation, SlowInvocation
 from splitbrain.histories.history import History
 from splitbrain.nemesis.affected_message import AffectedMessage
 from splitbrain.nemesis.fault import Effect, Fault
+from splitbrain.nemesis.walk_steps import StepRecord
 from splitbrain.support.interrupts import INTERRUPTS
 
 from ..checking.runs.failed_programs import with_failed_programs
@@ -46,6 +47,7 @@ class Timing:
         undone_at: When the runner ended each fault, by unit.
         aimed_at: The servers that each fault targeted, by unit.
         pauses: The pause of each slow transaction, by operation.
+        steps: The steps that a walk has begun.
     """
 
     due_at: Mapping[int, int] = field(default_factory=dict)
@@ -58,6 +60,7 @@ class Timing:
     aimed_at: Mapping[int, tuple[str, ...]] = field(default_factory=dict)
     affected_messages: Sequence[AffectedMessage] = ()
     pauses: Mapping[int, int] = field(default_factory=dict)
+    steps: tuple[StepRecord, ...] = ()
 
     def lasted(self, effect: Effect, end: int) -> int:
         """Return the `Fault.lasts` that reproduces an effect. A fault that never ended lasts until `end`."""
@@ -165,6 +168,7 @@ def _timing_of(finished: FinishedRun, events: Sequence[Event], chosen_faults: tu
         aimed_at={unit.fault.unit: unit.nodes or unit.chosen for unit in summary.units},
         affected_messages=finished.runtime.affected_messages,
         pauses={event.operation: event.pause for event in events if isinstance(event, SlowInvocation)},
+        steps=summary.steps,
     )
 
 
@@ -177,7 +181,7 @@ def _faults_of(
     planned_units = {fault.unit for fault in plan.faults}
     # Thread suspensions are chosen during the run, so they are the started faults that the plan lacks.
     stalls = tuple(fault for fault in started if fault.unit not in planned_units) if plan.stalls else ()
-    if plan.chooses_faults:  # crash-point injection or quorum churn
+    if plan.chooses_faults:  # crash-point injection, quorum churn or a walk
         return started + stalls, started
     reported = started if prepared.workload.script else _reached_faults(prepared, summary, interrupted)
     chosen = plan.faults + stalls if stalls else ()

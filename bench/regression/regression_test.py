@@ -18,6 +18,7 @@ from splitbrain.checkers.anomaly_names import anomaly_name
 from splitbrain.nemesis.fault import TIME_FIELDS, Fault, Trigger
 from splitbrain.nemesis.plan import Aim, Outline, Plan, Stalls
 from splitbrain.nemesis.scene import Scene
+from splitbrain.nemesis.walk_steps import CombinedStep, NarrowStep
 from splitbrain.reports.counterexample.explain import explain
 from splitbrain.reports.formatting.text import printable
 from splitbrain.reports.model.failure import failure_of
@@ -48,6 +49,8 @@ WHY_ORIGINAL: Final = "The run before shrinking, which depends less on exact tim
 GLOSSARY: Final = {
     "walk": "quorum churn. Each Scene is a step: it waits for `writes` writes and `packets` packets, makes one server "
     "unavailable and restores another.",
+    "combined": "a walk. Each step provokes an `activity`, interrupts it with a `fault`, and looks for damage.",
+    "narrow": "a walk. Each step isolates other servers, sends a few `requests`, and waits for its `ending`.",
     "stranded": "the number of writes sent to that server once it is cut off.",
     "unit": "the fault's ID, which seeds its random choices.",
     "thread": "the client that sends the request (0 is c0).",
@@ -59,7 +62,7 @@ GLOSSARY: Final = {
 }
 """Comments on the arguments whose names do not explain them."""
 
-Part: TypeAlias = Fault | Trigger | Request | Plan | Outline | Aim | Scene | Stalls
+Part: TypeAlias = Fault | Trigger | Request | Plan | Outline | Aim | Scene | Stalls | CombinedStep | NarrowStep
 
 
 def regression_test_source(result: RunResult, folder: Path = Path(), original: Test | None = None) -> str:
@@ -199,7 +202,7 @@ def _wrapped(line: str) -> list[str]:
 def _parts(test: Test) -> Iterator[Part]:
     yield from test.requests
     if (plan := test.plan) is not None:
-        yield from filter(None, (plan, plan.outline, plan.aim, plan.stalls, *plan.walk))
+        yield from filter(None, (plan, plan.outline, plan.aim, plan.stalls, *plan.walk, *plan.steps))
     for fault in (*test.schedule, *(() if test.plan is None else test.plan.faults)):
         yield fault
         yield from (when for when in (fault.at, fault.until) if isinstance(when, Trigger))
@@ -277,7 +280,7 @@ def _keyword_argument(name: str, value: object) -> Code:
 def _value(name: str, value: Any, prefix: str = "") -> Code:
     if isinstance(value, Trigger | Plan | Outline | Aim):
         return _call(value, prefix)
-    if isinstance(value, tuple) and value and isinstance(value[0], Fault | Scene):
+    if isinstance(value, tuple) and value and isinstance(value[0], Fault | Scene | CombinedStep | NarrowStep):
         return Bracketed(f"{prefix}[", tuple(map(_call, value)), "]")
     if name in DURATION_FIELDS and isinstance(value, int) and value:
         return prefix + (_time(value) if value >= MIN_DURATION_NS else f"{value:_}")

@@ -1,15 +1,15 @@
 """The interface through which the runner executes each search strategy's plan, and the table of implementations.
 
 The stored strategy names are "aimed" (crash-point injection), "walk" (quorum churn), "stall" (thread suspension),
-"hot" (a hot key) and "drawn" (random faults).
+"hot" (a hot key), "narrow" and "combined" (walks), and "drawn" (random faults).
 """
 
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from splitbrain.nemesis.fault import Effect
-from splitbrain.nemesis.injection.crash_point_selector import CrashPointSelector
 from splitbrain.nemesis.injection.packet_count import PacketCount
+from splitbrain.nemesis.injection.point_selector import PointSelector
 from splitbrain.nemesis.plan import Plan
 from splitbrain.reports.metrics.search_cost import RunKind
 from splitbrain.support.loading import resolve
@@ -35,6 +35,8 @@ PLAN_KINDS: Final[dict[RunKind, Entry]] = {
     "walk": Entry("walk", "splitbrain.bench.runner.churn.plan:ChurnPlan"),
     "stall": Entry("stalls", "splitbrain.bench.runner.suspension_plan:StallPlan"),
     "hot": Entry("hot_operations", "splitbrain.bench.runner.hot_key_plan:HotKeyPlan"),
+    "narrow": Entry("narrow", "splitbrain.bench.runner.walks.plan:WalkPlan"),
+    "combined": Entry("combined", "splitbrain.bench.runner.walks.plan:WalkPlan"),
 }
 """The classes are loaded late, because a run with random faults needs none."""
 
@@ -43,7 +45,7 @@ class Steering(NamedTuple):
     """A controller that chooses faults and requests during the run, and the observers that the runtime must notify."""
 
     controller: SteppedController
-    selector: CrashPointSelector | None = None
+    selector: PointSelector | None = None
     packets: PacketCount | None = None
 
 

@@ -49,7 +49,8 @@ def command(test: Test) -> str:
         or test.requests
         or (test.schedule and not is_schedule_file(test.faults))
     ):
-        plan_imports = "from splitbrain import Aim, Outline, Plan, Scene, Stalls; " if test.plan else ""
+        step_class = f", {type(test.plan.steps[0]).__name__}" if test.plan and test.plan.steps else ""
+        plan_imports = f"from splitbrain import Aim, Outline, Plan, Scene, Stalls{step_class}; " if test.plan else ""
         return f"from splitbrain import *; {plan_imports}run({test!r})"
     # If the project's configured defaults would change the test, `--isolated` ignores them.
     isolated = (ISOLATED,) if test.probe is None and changes_tests() else ()

@@ -57,6 +57,7 @@ from ..runtimes.actions import (
 from .churn.controller import ChurnController
 from .client_pool import ClientPool
 from .controllers.plan_clock import NEVER
+from .controllers.stepped import SteppedController
 from .fault_phase import build_fault_phase
 from .incident_log import IncidentLog
 from .patient_clients import ExtendedTimeouts
@@ -231,6 +232,7 @@ class Runner:
             exchanges=self._exchanges,
             timeouts=self._pool.request_timeouts,
             changes=controller.reported_changes if isinstance(controller, ChurnController) else (),
+            steps=controller.step_records if isinstance(controller, SteppedController) else (),
             due_at=self._faults.due_at,
             undone_at=self._undone_at,
             unreached_faults=self._faults.unreached_faults,

@@ -15,7 +15,7 @@ from splitbrain.reports.model.reason_codes import LARGE_VALUES
 from splitbrain.support.units import SECOND
 
 from ..pipeline.run import RunResult
-from .coverage_table import CoverageTable
+from .coverage_table import CoverageTable, SearchPosition
 
 
 def work_of(result: RunResult) -> int:
@@ -39,11 +39,13 @@ class WorkLedger:
         shares: Mapping[RunKind, float],
         tried: Collection[str],
         stalls: CoverageTable,
+        position: SearchPosition,
         *,
         owns_files: bool,
         charges_replacements: bool,
     ) -> None:
         self.stalls = stalls  # the suspension points tried so far
+        self.pairs = Counter(position.pairs)  # the steps with each pair of an activity and a fault
         self.runs: Counter[RunKind] = Counter()
         self.avoided: set[str] = set()
         """The strategies and sizes that do not suit the system."""
@@ -57,7 +59,7 @@ class WorkLedger:
         """The cost factor of crash-point and suspension runs. It makes them rare for an application, whose files mostly
         belong to a well-tested database.
         """
-        self._work: Counter[RunKind] = Counter()
+        self._work = Counter({kind: round(position.leads.get(kind, 0) * share) for kind, share in shares.items()})
         self._last_work: dict[RunKind, int] = {}
         # `has_sites`: some run changed a file, so crash points (*sites*) exist. `_is_exhausted`: few are left to try.
         self.has_sites = self._is_exhausted = False
@@ -75,15 +77,19 @@ class WorkLedger:
         self.has_replacement |= is_replacement
         self._work["drawn" if is_replacement else kind] += work * penalty
         self._tried_sites.update(coverage.tried)
-        self.add_stalls(coverage)
-        if kind == "walk" and coverage.unplaced:  # `unplaced` is the key of the run's failure.
+        self.pairs.update(coverage.pairs + coverage.missed_pairs)
+        if coverage.stalled:
+            self.stalls.add(coverage)
+        if kind in ("walk", "narrow", "combined") and coverage.unplaced:  # `unplaced` is the key of the run's failure.
             self.churn_failures.add(coverage.unplaced)
         if self.runs["aimed"] and not self.has_sites and self.runs.total() >= search_tuning.MAX_RUNS_WITHOUT_SITES:
             self.avoided.add("aimed")
 
-    def add_stalls(self, coverage: RunCoverage) -> None:
-        if coverage.stalled:
-            self.stalls.add(coverage)
+    def leads(self) -> dict[str, int]:
+        """Return how far each strategy's work per share is ahead. One that does not suit the system comes last."""
+        work = {kind: self._work[kind] / self._shares[kind] for kind in self.kinds if kind not in self.avoided}
+        least, most = min(work.values(), default=0), max(work.values(), default=0)
+        return {kind: round(work.get(kind, most) - least) for kind in self.kinds}
 
     def next_strategy(self, started_runs: dict[RunKind, int]) -> RunKind:
         """Return the strategy furthest behind its share. An unfinished run is assumed to cost as much as the last."""
@@ -99,7 +105,7 @@ class WorkLedger:
         # Without churn, a store gets at least as many crash-point runs as random ones while new points remain.
         takes_turns = (
             kinds[:2] == ["aimed", "drawn"]
-            and "walk" not in kinds
+            and {"walk", "combined"}.isdisjoint(kinds)
             and self._point_weight == 1
             and not self._is_exhausted
         )

@@ -1,5 +1,7 @@
 """Tracks the crash points and suspension points (*sites*) tried for each system, in `runs/sites.json`.
 
+The file also has the position at which each search stopped, so that the next one continues from there.
+
 A *move* is a step that drives servers into rare code, such as deposing the leader.
 """
 
@@ -27,6 +29,22 @@ from ..storage.run_directory import wrap_os_errors
 FORMAT: Final = 1
 
 
+class SearchPosition(msgspec.Struct, frozen=True, omit_defaults=True):
+    """How far the searches of one test have come.
+
+    Attributes:
+        turns: The number of runs of each strategy, which selects its next variant (rotation.py).
+        leads: How far each strategy is ahead of its share of the work (cost_accounting.py).
+        pairs: The number of steps that were planned for each pair of an activity and a fault.
+        reached: The features that any run was planned to have (features.py).
+    """
+
+    turns: dict[str, int] = {}
+    leads: dict[str, int] = {}
+    pairs: dict[str, int] = {}
+    reached: tuple[str, ...] = ()
+
+
 @dataclass
 class CoverageTable:
     """`tried` counts the faults at each site. `failing` are the sites to which this search has traced a failure."""
@@ -38,6 +56,7 @@ class CoverageTable:
     disabled_until: dict[str, float] = field(default_factory=dict)
     """For each suspended move or fault type, the run count at which the search may use it again."""
     runs: int = 0
+    position: SearchPosition = field(default_factory=SearchPosition)
 
     @property
     def avoided(self) -> set[str]:
@@ -65,6 +84,7 @@ class _Stored(msgspec.Struct):
     format: int = FORMAT
     tried: dict[str, dict[str, int]] = {}
     """For each system, the number of faults at each site."""
+    positions: dict[str, SearchPosition] = {}
 
 
 def key_of(test: Test) -> str:
@@ -76,7 +96,8 @@ def key_of(test: Test) -> str:
 
 def read_table(runs: Path, key: str) -> CoverageTable:
     """Raises RunDirectoryError if the file is there, and cannot be read."""
-    return CoverageTable(Counter(_read(runs / SITES).tried.get(key, {})))
+    stored = _read(runs / SITES)
+    return CoverageTable(Counter(stored.tried.get(key, {})), position=stored.positions.get(key, SearchPosition()))
 
 
 def write_tables(runs: Path, tables: Mapping[str, CoverageTable]) -> None:
@@ -86,6 +107,7 @@ def write_tables(runs: Path, tables: Mapping[str, CoverageTable]) -> None:
     for key, table in tables.items():
         failing = table.failing | {coverage_key(site, in_upgrade=True) for site in table.failing}
         stored.tried[key] = {site: tries for site, tries in table.tried.items() if site not in failing}
+        stored.positions[key] = table.position
     with wrap_os_errors(path):
         runs.mkdir(parents=True, exist_ok=True)
         output_file.write(path, [msgspec.json.format(msgspec.json.encode(stored, order="deterministic")), b"\n"])

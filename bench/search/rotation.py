@@ -4,7 +4,8 @@ A search of external servers may end after ten runs, so it leaves nothing to cha
 once. Then it samples. The strategy that is furthest behind its share runs next, and takes its variants in turn.
 
 Strategies have their stored names: `aimed` (crash points), `drawn` (random faults), `walk` (quorum churn), `dense`
-(dense walks), `stall` (thread suspension) and `hot` (a hot key). A strategy or setting that does not apply is skipped.
+(dense walks), `combined` and `narrow` (walks), `stall` (thread suspension) and `hot` (a hot key). A strategy or setting
+that does not apply is skipped.
 """
 
 from collections.abc import Mapping
@@ -15,6 +16,7 @@ from splitbrain.reports.metrics.search_cost import RunKind
 
 KnobRule = Literal["any", "default", "low", "odd low", "even low"]
 """How a run sets the system's knobs (knob_choice.py)."""
+ThemeName = Literal["failovers", "recoveries", "competing leaders"]
 
 
 @dataclass(frozen=True)
@@ -32,6 +34,8 @@ class Variant:
     """Whether the churn steps of external programs wait for elections and commits, instead of counting packets."""
     diverges: bool = False
     """Whether their isolated servers always get writes, and the majority only few, so that logs keep diverging."""
+    theme: ThemeName = "failovers"
+    """The theme of a narrow walk (bench/dense/themes.py)."""
     servers: int = 0
     """The cluster size, or 0 for the test's. Some bugs need two absent servers, but most show sooner with three."""
 
@@ -65,6 +69,11 @@ class Rotation:
             return self.opening[number]
         return self.independent[number % len(self.independent)]
 
+    def first_kinds(self, turns: Mapping[str, int]) -> list[RunKind]:
+        """Return the strategies of the first runs that remain after each strategy has had this many turns."""
+        kinds = [variant.kind for variant in self.first]
+        return [kind for index, kind in enumerate(kinds) if kinds[:index].count(kind) >= turns.get(kind, 0)]
+
     def planned_run(self, kind: RunKind, turn: int, number: int) -> Variant:
         """Return a strategy's next variant. `turn` counts its planned runs, and `number` all runs of the search."""
         variants = [variant for variant in (*self.first, *self.later) if variant.kind == kind] or [Variant(kind)]
@@ -72,6 +81,39 @@ class Rotation:
 
 
 STORES: Final = Rotation(
+    first=(
+        Variant("aimed"),
+        Variant("combined", knobs="low", appends=True),
+        Variant("narrow", knobs="even low", appends=True),
+        Variant("combined", knobs="default", appends=True),
+        Variant("stall"),  # If the servers have one thread, random faults replace it, and count as the run below.
+        Variant("narrow", knobs="odd low", appends=True, theme="recoveries"),
+        Variant("combined", knobs="odd low", appends=True),
+        Variant("aimed", knobs="low"),
+        Variant("narrow", knobs="default", appends=True, theme="competing leaders"),
+        Variant("combined", knobs="low"),
+        HOT_KEY,
+        Variant("combined", knobs="even low", appends=True),
+        Variant("narrow", knobs="default", appends=True),
+        Variant("drawn", knobs="default"),
+        Variant("combined", knobs="low", appends=True),
+        Variant("aimed", knobs="default", large_values=True, is_brief=True),
+        Variant("narrow", appends=True, servers=5),
+    ),
+    later=(
+        Variant("narrow", knobs="default", theme="recoveries"),
+        Variant("combined", appends=True, servers=5),
+        Variant("aimed", appends=True),
+        Variant("aimed", large_values=True),
+        RANDOM_APPENDS,
+        RANDOM,
+    ),
+    # Most storage bugs show in the first few runs, but other bugs take hundreds of steps.
+    shares={"aimed": 1, "drawn": 1, "combined": 5, "narrow": 4, "stall": 1.5, "hot": 0.25},
+)
+"""External stores."""
+
+STORES_WITHOUT_WALKS: Final = Rotation(
     first=(
         Variant("aimed"),
         Variant("walk", knobs="low", appends=True),
@@ -96,10 +138,9 @@ STORES: Final = Rotation(
         RANDOM_APPENDS,
         RANDOM,
     ),
-    # Most storage bugs show in the first few runs, but an election bug takes a hundred steps.
     shares={"aimed": 1, "drawn": 1, "walk": 6, "stall": 1.5, "hot": 0.25},
 )
-"""External stores."""
+"""Maelstrom programs, and stores during an upgrade."""
 
 APPLICATIONS: Final = Rotation(
     later=(RANDOM, RANDOM_LOW_KNOBS, RANDOM, Variant("aimed"), Variant("aimed"), Variant("aimed", large_values=True)),
@@ -123,7 +164,7 @@ LABS: Final = Rotation(
 NODES: Final = Rotation(
     # Random faults find shallow bugs within a second, and a seed alone reproduces them.
     opening=(*[RANDOM] * 7, RANDOM_LOW_KNOBS, RANDOM_APPENDS, HOT_KEY, *[RANDOM] * 10),
-    first=(Variant("walk", appends=True, servers=3), Variant("dense", servers=3)),
+    first=(Variant("walk", appends=True, servers=3), Variant("dense", servers=3), Variant("combined", appends=True)),
     later=(
         Variant("walk", appends=True, servers=5),
         Variant("walk", servers=3),
@@ -137,8 +178,10 @@ NODES: Final = Rotation(
         Variant("drawn", appends=True, servers=5),
         Variant("drawn", appends=True, servers=5),
         Variant("drawn", servers=5),
+        Variant("combined", knobs="low", appends=True),
+        Variant("combined"),
     ),
-    shares={"drawn": 1, "walk": 2, "dense": 24},
+    shares={"drawn": 1, "walk": 2, "dense": 24, "combined": 1},
     # Their number is odd, because planned runs may take all even numbers.
     independent=(*[RANDOM, RANDOM_APPENDS, RANDOM_APPENDS] * 4, RANDOM_LOW_KNOBS, RANDOM_APPENDS, HOT_KEY),
 )

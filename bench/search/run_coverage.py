@@ -3,6 +3,7 @@
 A *site* is the name of such a point. An effect has a `place` if its fault began at one, and "stall" is a suspension.
 """
 
+from splitbrain.nemesis.family import KILLS
 from splitbrain.nemesis.injection.point_kinds import coverage_key, family_at
 from splitbrain.reports.metrics.crash_points import RunCoverage
 
@@ -10,12 +11,14 @@ from ..pipeline.run import RunResult
 
 
 def coverage_of(result: RunResult) -> RunCoverage | None:
-    """Return the run's coverage, or None if it recorded no trigger events and suspended no thread."""
+    """Return the run's coverage, or None if it has no trigger events, suspended threads or combined steps."""
     stalled = tuple(effect.place.site for effect in result.record.effects if effect.place and effect.family == "stall")
-    if not (result.moments or stalled):
+    if not (result.moments or stalled or result.plan.combined):
         return None
     record, aim = result.record, result.plan.aim
-    points = [effect.place for effect in record.effects if effect.place is not None and effect.family != "stall"]
+    points = [effect.place for effect in record.effects if effect.place is not None and effect.family in KILLS]
+    effective = {effect.unit for effect in record.effects if effect.count}
+    steps = [*zip(result.plan.combined, result.timing.steps, strict=False)]  # The run may have ended early.
     # `moments` has the events at which a fault could have begun. The `type` of a "point" event is its site.
     seen = {trigger.type for trigger in result.moments if trigger.moment == "point"}
     # The sites that no earlier run tried, and for which this run has a fault type.
@@ -31,4 +34,6 @@ def coverage_of(result: RunResult) -> RunCoverage | None:
         # The failure was traced to the `blamed` sites, but faults at `only` those did not reproduce it.
         needs_earlier_faults=aim is not None and bool(aim.blamed) and not aim.only,
         has_sites=bool(result.file_operations),
+        pairs=tuple(step.pair for step, outcome in steps if outcome.unit in effective),
+        missed_pairs=tuple(step.pair for step, outcome in steps if outcome.unit not in effective),
     )

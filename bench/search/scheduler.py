@@ -30,12 +30,13 @@ from ..runner.preparation import resolve
 from . import rotation, sizes
 from .churn.planning import is_store
 from .cost_accounting import WorkLedger
-from .coverage_table import CoverageTable
+from .coverage_table import CoverageTable, SearchPosition
 from .crash_points.planning import is_traced
 from .former_rotation import former_rotation
 from .rotation import RANDOM, Rotation, Variant
 from .search_strategy import PlannedRun, SearchState
 from .strategies import STRATEGIES
+from .walks.grammar import supports_walks
 
 
 def kinds_of(test: Test) -> tuple[RunKind, ...]:
@@ -55,8 +56,10 @@ def rotation_of(test: Test) -> Rotation:
         schedule = rotation.NODES
     elif lab is not None:
         schedule = rotation.LABS
+    elif not is_store(test):
+        schedule = rotation.APPLICATIONS
     else:
-        schedule = rotation.STORES if is_store(test) else rotation.APPLICATIONS
+        schedule = rotation.STORES if supports_walks(test) else rotation.STORES_WITHOUT_WALKS
     if lab is None or test.faults != SWARM:
         return schedule
     return changed(schedule, shares={"drawn": 1, "walk": lab.churn_share, "stall": lab.suspension_share})
@@ -65,7 +68,7 @@ def rotation_of(test: Test) -> Rotation:
 class Scheduler:
     """Plans the runs of one test, numbered from 0. `fixed` names the fields that the user set, even to a default.
 
-    `table` has the points that earlier searches tried, and is updated by this one.
+    `table` has the points that earlier searches tried and the position at which they stopped. This one updates it.
     """
 
     def __init__(self, test: Test, kinds: Sequence[RunKind], table: CoverageTable, fixed: Collection[str] = ()) -> None:
@@ -73,14 +76,17 @@ class Scheduler:
         self._fixed = {*fixed, *sizes.explicit_sizes(test)}
         self._kinds = kinds
         self._rotation = rotation_of(test)
-        self._untried = [variant.kind for variant in self._rotation.first if variant.kind in kinds]
+        self._turns = Counter(table.position.turns)
+        """The number of each strategy's planned runs, including those of earlier searches."""
+        self._turns_after: list[Counter[str]] = []  # their values after each run
+        self._untried = [kind for kind in self._rotation.first_kinds(self._turns) if kind in kinds]
         """The strategies of the first runs that are still to come."""
-        self._turns: Counter[RunKind] = Counter()
         shares = {kind: self._rotation.shares[kind] for kind in kinds if kind in self._rotation.shares}
         self._ledger = WorkLedger(
             shares,
             table.tried,
             table.take_stall_points(),
+            table.position,
             owns_files=is_store(test),
             charges_replacements=test.rules.rotates_search,
         )
@@ -124,20 +130,29 @@ class Scheduler:
         self._outcomes[number] = work, replace(coverage, seen=(), operations=(), interrupted=())
 
     @property
+    def position(self) -> SearchPosition:
+        return self._table.position
+
+    @property
     def outcomes(self) -> Mapping[int, tuple[int, RunCoverage]]:
         """The work and the coverage of each finished run, by its number."""
         return self._outcomes
 
-    def final_table(self, last: float) -> CoverageTable:
-        """The table with all runs up to the number `last`. No run may follow."""
+    def final_table(self, last: float, reached: Collection[str] | None = None) -> CoverageTable:
+        """The table with all runs up to the number `last`, which had the features `reached`. No run may follow.
+
+        Without `reached`, the table keeps its position.
+        """
         ended = [number for number in self._outcomes if number <= last and not self._is_independent(number)]
         self.variant_of(max(ended, default=0))  # Fills `_runs` up to that run.
         self._add_to_table([run for run in self._runs.get("aimed", [])[self._table.runs :] if run <= last])
-        stalls = self._ledger.stalls
-        for number in ended:
-            if number >= self._ledger.runs.total():
-                _, coverage = self._outcome(number)
-                self._ledger.add_stalls(coverage)
+        ledger, stalls = self._ledger, self._ledger.stalls
+        for number in sorted(number for number in ended if number >= ledger.runs.total()):
+            ledger.add(self._variants[number].kind, *self._outcome(number))
+        if ended and reached is not None:
+            turns = dict(self._turns_after[max(ended)])
+            reached = tuple(sorted({*self._table.position.reached, *reached}))
+            self._table.position = SearchPosition(turns, ledger.leads(), dict(ledger.pairs), reached)
         self._table.tried.update(stalls.tried)  # `__init__` moved the suspension points to the ledger.
         self._table.failing.update(stalls.failing)
         return self._table
@@ -152,6 +167,7 @@ class Scheduler:
                 self._ledger.add(self._variants[known].kind, *self._outcome(known))
             variant = self.variant_of(undecided) if self._is_independent(undecided) else self._next_variant(undecided)
             self._variants.append(variant)
+            self._turns_after.append(self._turns.copy())
             self._runs[variant.kind].append(undecided)
         return self._variants[number]
 

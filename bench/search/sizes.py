@@ -71,6 +71,16 @@ def for_churn(test: Test, servers: int, fixed: Collection[str]) -> dict[str, int
     return sizes
 
 
+def for_walk(test: Test, servers: int, fixed: Collection[str]) -> dict[str, int]:
+    """Choose sizes for a walk: those of quorum churn, and several clients for each server."""
+    sizes = for_churn(test, servers, fixed)
+    server_count = len(deploy(resolve(test)[0], replace(test, **sizes)).servers)
+    clients = search_tuning.WALK_CLIENTS_PER_SERVER * server_count
+    if "clients" not in fixed and sizes.get("clients", test.clients) < clients:
+        sizes["clients"] = clients
+    return sizes
+
+
 def with_servers(test: Test, servers: int, fixed: Collection[str]) -> dict[str, int]:
     is_possible = "servers" not in fixed and servers != test.servers and _can_resize(test, servers)
     return {"servers": servers} if is_possible else {}

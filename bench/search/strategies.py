@@ -17,6 +17,7 @@ from .risky_settings import RISKS
 from .search_run import SearchRun
 from .search_strategy import SearchStrategy
 from .suspension.strategy import ThreadSuspension
+from .walks.strategy import CombinedWalks, NarrowWalks
 
 STRATEGIES: Final[dict[RunKind, SearchStrategy]] = {
     "aimed": CrashPointInjection(),
@@ -25,6 +26,8 @@ STRATEGIES: Final[dict[RunKind, SearchStrategy]] = {
     "dense": DenseWalks(),
     "stall": ThreadSuspension(),
     "hot": HotKey(),
+    "combined": CombinedWalks(),
+    "narrow": NarrowWalks(),
 }
 
 

@@ -37,7 +37,7 @@ def with_deciding_requests(original: RunResult, attempt: RunResult) -> Iterator[
         return
     failure = failure_of(attempt)
     culprit = failure.evidence.culprit_operation if failure and failure.evidence else None
-    if culprit is not None and (attempt.test.requests or attempt.plan.walk):
+    if culprit is not None and (attempt.test.requests or attempt.plan.walk or attempt.plan.steps):
         yield from propose(original, attempt, _pinned(attempt), culprit)
 
 
@@ -90,8 +90,8 @@ def _unused(original: RunResult, test: Test, kinds: tuple[str, ...]) -> Iterator
 
 
 def _pinned(attempt: RunResult) -> Test:
-    """Churn generates its requests, so they must be listed before any can change."""
-    if not attempt.plan.walk:
+    """Churn and walks generate their requests, so they must be listed before any can change."""
+    if not (attempt.plan.walk or attempt.plan.steps):
         return attempt.test
     hints = hints_of(attempt)
     return replace(max(pinned_tests(attempt), key=lambda test: has_evidence(hints, test)), stop_on_violation=False)

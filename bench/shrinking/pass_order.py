@@ -56,6 +56,7 @@ from .passes import (
 from .pinned_test import pinned_tests
 from .rejections import without_rejections
 from .resets import with_frequent_resets
+from .step_passes import shorter_walks
 from .walk_passes import shrink_dense_walk
 from .weakened_faults import faults_as_injected
 
@@ -87,7 +88,8 @@ FEW_REQUESTS: Final = 8
 def ordered_passes(seeds: int) -> list[Pass]:
     """Return the passes in order. `seeds` is the affordable number of extra seeds per candidate."""
     passes: list[Pass] = [
-        # 1. Shorten a quorum churn plan or a dense walk. Then *pin* the test: list its faults and requests explicitly.
+        # 1. Shorten a quorum churn plan or a walk. Then *pin* the test: list its faults and requests explicitly.
+        _shorten_walk,
         partial(_shrink_steps, seeds=seeds) if seeds else _shrink_costly_churn,
         _pin_test,
         # 2. Cut away the time, faults and requests that seem unrelated to the failure.
@@ -137,6 +139,14 @@ def run_final_passes(attempts: ShrinkAttempts) -> None:
         _cuts(lambda hints: default_knobs(hints.run.test))(attempts)
     _until_stable(_cuts(guided_passes.without_each_fault))(attempts)
     _cuts(without_rejections)(attempts)
+
+
+def _shorten_walk(attempts: ShrinkAttempts) -> None:
+    if not attempts.smallest.plan.steps:
+        return
+    with attempts.separate_budget(CHURN_BUDGET):
+        while attempts.try_in_order(shorter_walks(attempts.smallest), 0):
+            pass
 
 
 def _shrink_costly_churn(attempts: ShrinkAttempts) -> None:

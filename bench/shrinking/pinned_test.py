@@ -153,8 +153,8 @@ def _with_recorded_timing(fault: Fault, effect: Effect, result: RunResult, heale
         return replace(
             fault, at=start, lasts=result.timing.lasted(effect, healed_at), outage=False, linger=0, until=None
         )
-    # If a crash-point or churn run decided when to end this fault, use the recorded duration.
-    if result.plan.chooses_faults and effect.place is None:
+    # If a controller decided when to end this fault, use the recorded duration.
+    if result.plan.chooses_faults and (effect.place is None or result.plan.steps):
         fault = replace(fault, lasts=result.timing.lasted(effect, healed_at))
     due = result.timing.due_at[fault.unit] - started_at
     at = due if isinstance(fault.at, int) else replace(fault.at, after=max(0, due))

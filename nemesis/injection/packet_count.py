@@ -42,6 +42,8 @@ class PacketCount:
         """The sender and receiver of each packet counted since `begin`."""
         self.first_speaker = ""
         """The first server that sent any packet to a peer since `begin`, even one that did not count."""
+        self.has_responded = False
+        """Whether the receiver of the last packet that counted has responded to a client."""
         self.responder = ""
         """The server that last sent a message to a client. Only the simulator of nodes sets this and `replies`."""
         self.replies: list[str] = []
@@ -107,5 +109,5 @@ class PacketCount:
 
     def _counts(self, receivers: Collection[str]) -> bool:
         """Return whether a packet counts, given the nodes to which its receiver sends in reaction."""
-        responds_to_client = any(name not in self.servers for name in receivers)
-        return self._ending == "packets" or responds_to_client or (self._ending == "broadcast" and len(receivers) > 1)
+        self.has_responded = any(name not in self.servers for name in receivers)
+        return self._ending == "packets" or self.has_responded or (self._ending == "broadcast" and len(receivers) > 1)

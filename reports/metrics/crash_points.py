@@ -6,7 +6,7 @@ An `Effect` is the record of one fault. Its `place` is the point in a server's e
 targeted one. The fault type `stall` suspends a thread there.
 """
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Final
@@ -51,6 +51,10 @@ class RunCoverage(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The number of sites that this crash-point run has seen, and that no run has tried yet."""
     avoided: tuple[str, ...] = ()
     """The risky faults and sizes that the system did not tolerate (see `bench/search/risky_settings.py`)."""
+    pairs: tuple[str, ...] = ()
+    """For each step of a combined walk in which a fault met an activity and had an effect, the name of that pair."""
+    missed_pairs: tuple[str, ...] = ()
+    """The pairs of its other steps."""
 
 
 @dataclass
@@ -62,9 +66,11 @@ class SiteCoverage:
     operations: set[str] = field(default_factory=set)
     interrupted: set[str] = field(default_factory=set)
     stalled: set[str] = field(default_factory=set)
+    pairs: Counter[str] = field(default_factory=Counter)
 
     def add(self, run: RunCoverage) -> None:
         self.stalled.update(run.stalled)
+        self.pairs.update(run.pairs)
         self.seen.update(run.seen, run.tried)
         self.tried.update(run.tried)
         self.operations.update(run.operations, run.interrupted)

@@ -4,8 +4,9 @@ from typing import Literal
 
 from msgspec import Struct
 
-RunKind = Literal["aimed", "drawn", "walk", "dense", "stall", "hot"]
-"""The stored names of crash points, random faults, quorum churn, dense walks, thread suspension and hot keys."""
+RunKind = Literal["aimed", "drawn", "walk", "dense", "stall", "hot", "narrow", "combined"]
+"""The stored names of crash points, random faults, quorum churn, dense walks, thread suspension, hot keys, and
+narrow and combined walks."""
 
 
 class SearchCost(Struct, frozen=True, omit_defaults=True):
@@ -17,4 +18,4 @@ class SearchCost(Struct, frozen=True, omit_defaults=True):
     work: int = 0
     """The cost in operations (see `bench/search/scheduler.py`), or 0 if the run produced no result."""
     scenes: int = 0  # The number of steps of quorum churn.
-    steps: int = 0  # The number of steps of dense walks.
+    steps: int = 0  # The number of steps of dense, narrow or combined walks.

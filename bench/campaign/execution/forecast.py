@@ -25,7 +25,7 @@ PLANS_PER_VARIANT: Final = 2
 
 
 class Estimate(NamedTuple):
-    """A feature needs a search of `seeds` runs, of which `more` have not been made."""
+    """A feature needs `more` further runs. The next search makes them if it has `seeds` runs."""
 
     seeds: int
     more: int
@@ -52,9 +52,16 @@ class Outlook:
 
 
 def forecast(
-    scheduler: Scheduler, outcomes: Mapping[int, tuple[int, RunCoverage]], plan: Callable[[int], Job]
+    scheduler: Scheduler,
+    outcomes: Mapping[int, tuple[int, RunCoverage]],
+    plan: Callable[[int], Job],
+    *,
+    continues: bool,
 ) -> Forecast:
-    """`scheduler` is unused so far, `plan` plans a run with it, and `outcomes` are as in `Scheduler.outcomes`."""
+    """`scheduler` is unused so far, `plan` plans a run with it, and `outcomes` are as in `Scheduler.outcomes`.
+
+    The next search either `continues` where this one stopped, or begins again.
+    """
     upcoming: dict[str, Estimate] = {}
     attempted: set[str] = set()
     turns: Counter[Variant] = Counter()
@@ -71,8 +78,8 @@ def forecast(
             for feature in _features(plan, number):
                 if is_finished:
                     attempted.add(feature)
-                elif feature not in attempted:
-                    upcoming.setdefault(feature, Estimate(number + 1, more))
+                elif feature not in attempted and feature not in scheduler.position.reached:
+                    upcoming.setdefault(feature, Estimate(more if continues else number + 1, more))
         has_tried_crash_points |= work > 0 and variant.kind == "aimed"
         scheduler.learn(number, work, coverage)
 

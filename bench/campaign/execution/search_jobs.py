@@ -104,13 +104,19 @@ class SearchJobs:
                 run_number, row.effort.work if row.effort else 0, row.sites or RunCoverage()
             )
 
-    def save(self, last: float = inf) -> None:
-        """Store the coverage of the jobs up to number `last`. Raises RunDirectoryError on failure."""
-        keys = self._table_keys.items()
-        # Convert the job number `last` to each test's run number.
-        tables = {key: self._schedulers[index].final_table((last - index) / self._test_count) for index, key in keys}
-        if tables and self._runs_dir:
-            write_tables(self._runs_dir, tables)
+    def save(self, last: float = inf, *, advances: bool = True) -> None:
+        """Store the coverage of the jobs up to number `last`. Raises RunDirectoryError on failure.
+
+        If the search `advances`, the next one continues after these jobs.
+        """
+        if not (self._table_keys and self._runs_dir):
+            return
+        tables = {}
+        for index, key in self._table_keys.items():
+            last_run = (last - index) / self._test_count
+            reached = self._forecast(index).attempted if advances else None
+            tables[key] = self._schedulers[index].final_table(last_run, reached)
+        write_tables(self._runs_dir, tables)
 
     def _forecast(self, index: int) -> Forecast:
         scheduler = deepcopy(self._initial_schedulers[index])
@@ -119,7 +125,8 @@ class SearchJobs:
         def planned(run_number: int) -> Job:
             return self._planned(plan.job(run_number * self._test_count + index), scheduler)
 
-        return forecast(scheduler, self._schedulers[index].outcomes, planned)
+        continues = self._runs_dir is not None and index in self._table_keys
+        return forecast(scheduler, self._schedulers[index].outcomes, planned, continues=continues)
 
     def _planned(self, job: Job, scheduler: Scheduler | None) -> Job:
         run_number, test_index = divmod(job.number, self._test_count)

@@ -13,7 +13,7 @@ from ..execution.row import ResultRow
 
 @dataclass
 class TriedFeatures:
-    """`steps` counts those of quorum churn and dense walks, by strategy."""
+    """`steps` counts those of quorum churn and walks, by strategy."""
 
     names: set[str] = field(default_factory=set)
     steps: Counter[str] = field(default_factory=Counter)

@@ -103,8 +103,10 @@ def _counts(tally: Tally, feature: str, systems: Collection[str]) -> str:
         return f"{tried:,} of {pluralize(seen, 'point')}" if seen else "saw no file changes"
     if feature == "stall":
         return pluralize(sum(len(each.stalled) for each in sites), "location")
-    if feature in ("walk", "dense"):
-        return pluralize(sum(tally.tried[system].steps[feature] for system in systems), "step")
+    if feature in ("walk", "dense", "narrow", "combined"):
+        steps = pluralize(sum(tally.tried[system].steps[feature] for system in systems), "step")
+        pairs = pluralize(sum(len(each.pairs) for each in sites), "pair")
+        return f"{steps}, {pairs}" if feature == "combined" else steps
     if feature == "drawn":
         types = sorted({fault_name(name) for system in systems for name in tally.tried[system].random_fault_types})
         return ", ".join(types) if len(types) <= MAX_NAMED else f"{len(types)} types"

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from splitbrain.histories.history import History
 from splitbrain.nemesis.fault import Effect, Fault, Unit
+from splitbrain.nemesis.walk_steps import StepRecord
 from splitbrain.reports.metrics.churn import QuorumChange
 from splitbrain.reports.model.record import Crash, Finding, Liveness
 from splitbrain.systems.stores.exchange import Exchange
@@ -58,6 +59,7 @@ class RunnerSummary:
     """For each operation that exceeded a per-request timeout, that timeout."""
     changes: tuple[QuorumChange, ...] = ()
     """The changes that ended the quorum churn steps."""
+    steps: tuple[StepRecord, ...] = ()  # those of a walk
     exchanges: Sequence[Exchange] = ()
     """The raw requests and responses of a declared store."""
 

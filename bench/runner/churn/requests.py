@@ -49,6 +49,7 @@ class ChurnRequests:
         self.pending_reads = pending_reads  # Also has a read per key (`reads`) and each thread's server (`contacts`).
         self.served_at: dict[str, int] = {}
         """For each server whose last operation has succeeded, when that operation began."""
+        self.success_count = 0
         self._workload = workload
         self._reconfigure = reconfigure
         self._writes = cycle(writes) if writes and pending_reads.reads else None
@@ -152,6 +153,7 @@ class ChurnRequests:
         if not targeted.has_succeeded:
             self.served_at.pop(targeted.server, None)
             return
+        self.success_count += 1
         self.served_at[targeted.server] = op.time
         self._latencies[op.f].append(completion.time - op.time)
         if targeted.request is not None and op.key in self.pending_reads.reads and not self.pending_reads.is_read(op):

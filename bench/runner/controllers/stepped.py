@@ -11,6 +11,7 @@ from itertools import count
 from typing import Any, Final
 
 from splitbrain.nemesis.fault import Fault, Unit
+from splitbrain.nemesis.walk_steps import StepRecord
 from splitbrain.support.units import SECOND
 
 from ...definition.generators import DONE, Context, Generator, Step, Update
@@ -44,6 +45,11 @@ class SteppedController(ABC):
         self._steps = self._run_steps()
         self._until: Until | None = Until(0)
         """The time or condition that ends the current step, or None after the last step."""
+
+    @property
+    def step_records(self) -> tuple[StepRecord, ...]:
+        """The steps of a walk that have begun."""
+        return ()
 
     def begin(self, now: int) -> None:
         self._now, self._end = now, now + self._length

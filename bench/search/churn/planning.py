@@ -57,12 +57,12 @@ def supports_churn(test: Test) -> bool:
     if not leaves_faults_open(test) or not (is_traced(test) or _supports_node_churn(test)):
         return False
     has_failovers = resolve(test)[0].fault_model.failover != 0  # None means that the failover time is unknown.
-    return has_failovers and is_store(test) and "partition" in selected_families(test) and bool(_churn_groups(test))
+    return has_failovers and is_store(test) and "partition" in selected_families(test) and bool(churn_groups(test))
 
 
 def with_churn_plan(test: Test, scenes: int, *, has_triggers: bool = False, diverges: bool = False) -> Test:
     """Give the test a churn plan of `scenes` steps within one group. Steps for Python nodes always use triggers."""
-    group, size = stream(test.seed, "nemesis", "walk", "group").choice(_churn_groups(test))
+    group, size = stream(test.seed, "nemesis", "walk", "group").choice(churn_groups(test))
     system, _ = resolve(test)
     model = system.fault_model
     random = stream(test.seed, "nemesis", "walk")
@@ -93,7 +93,7 @@ def _supports_node_churn(test: Test) -> bool:
     return has_plain_requests(test)
 
 
-def _churn_groups(test: Test) -> list[tuple[str, int]]:
+def churn_groups(test: Test) -> list[tuple[str, int]]:
     """The names and sizes of the groups of three or more servers. The only group of a system needs no name."""
     system, _ = resolve(test)
     sizes = Counter(deploy(system, test).groups.values())

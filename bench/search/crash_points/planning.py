@@ -109,13 +109,14 @@ def with_crash_point_plan(test: Test, initial_aim: Aim, table: CoverageTable, *,
     if not initial_aim.at_changes:
         avoided = avoided.difference(MAY_REST)
     moves = [move for move in initial_aim.moves if avoided.isdisjoint(FAULTS_OF_MOVE.get(move, ()))]
-    if table.runs:
+    earlier_runs = table.runs + table.position.turns.get("aimed", 0)
+    if earlier_runs:
         repeated = [move for move in moves if move != FINAL_MOVE]
         stream(test.seed, "nemesis", "moves").shuffle(repeated)
         moves[: len(repeated)] = repeated
         # The second run starts with the blackout, the only move that finds a missing sync. Otherwise it could use up
         # its faults before that move.
-        if table.runs == 1:
+        if earlier_runs == 1:
             moves.sort(key=lambda move: move != "blackout")
     else:
         postponed = set(EXPENSIVE_MOVES)

@@ -1,0 +1,296 @@
+"""The base class of the controllers of walks: the faults, requests and waits of which their steps consist.
+
+A walker knows nothing about the protocol. It measures how long requests and failovers take, and scales its waits to
+that. It finds the leader from the servers' roles, and from traffic (nemesis/injection/packet_count.py).
+
+Methods that wait are coroutines (controllers/stepped.py): read `yield from` as `await`.
+"""
+
+from abc import abstractmethod
+from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
+from random import Random
+from statistics import median_low
+from typing import Any, Final, TypeAlias
+
+from splitbrain.nemesis import search_tuning
+from splitbrain.nemesis.cluster.leader_inference import likely_leader
+from splitbrain.nemesis.family import FILE_ERRORS, KILLS, STOPS
+from splitbrain.nemesis.fault import Fault, Trigger, Unit
+from splitbrain.nemesis.injection.file_call_count import FileCallCount
+from splitbrain.nemesis.injection.packet_count import PacketCount
+from splitbrain.nemesis.plan import Plan
+from splitbrain.nemesis.scene import Ending
+from splitbrain.nemesis.search_tuning import INSTANT_NS, QUICK_RESTART_NS
+from splitbrain.nemesis.selection import limit
+from splitbrain.nemesis.walk_steps import StepRecord
+from splitbrain.support.units import MILLISECOND
+from splitbrain.systems.system import FaultModel
+
+from ...definition.test import Test
+from ...runtimes.actions import Inject, Undo
+from ..churn.requests import TargetedRequest
+from ..controllers.interface import Until
+from ..controllers.stepped import UNTIL_UNDONE, SteppedController, Steps
+from ..preparation import selected_families
+from .requests import WalkRequests
+
+Attempt: TypeAlias = Generator[Until, None, bool]
+"""A coroutine that returns whether clients were served."""
+Condition: TypeAlias = Callable[[], object]
+
+SEPARATING_SHAPES: Final = ("isolate", "deaf", "mute")
+"""The partitions whose targets cannot take part in a majority."""
+ASSUMED_ELECTION_NS: Final = 700 * MILLISECOND
+"""The usual length of a failover, until the walk has seen one."""
+PROBES_PER_ELECTION: Final = 5
+MAX_WRITES: Final = 40
+"""The most writes with which a step tries to cause a compaction. A low knob needs fewer."""
+
+
+class Walker(SteppedController):
+    """`members` are the servers that get faults. Times are nanoseconds."""
+
+    def __init__(
+        self, test: Test, model: FaultModel, groups: Mapping[str, str], plan: Plan, requests: WalkRequests
+    ) -> None:
+        max_wait = 2 * model.failover if model.failover else search_tuning.RECOVERY_TIMEOUT_NS
+        super().__init__(test, requests, len(plan.faults), max_wait)
+        self.model = model
+        self.members = [name for name in groups if plan.steps[0].group in ("", groups[name])]
+        tolerance = model.tolerance(groups[self.members[0]])
+        selected = selected_families(test)
+        self.stop_families = [name for name in ("pause", "kill") if name in selected and limit(name, tolerance)]
+        self.has_failovers = model.failover != 0 and len(self.members) >= 3 and "partition" in selected
+        self.requests = requests
+        self.packets = PacketCount(needs_sends=model.traced)
+        self.file_calls = FileCallCount()
+        self.random = Random()
+        """Each step seeds it, so that removing one step does not change the choices of the others."""
+        self.leader = self.members[0]
+        """The server that acknowledged the last write, or that seems to have won an election since."""
+        self.faults: dict[int, tuple[str, ...]] = {}
+        """The active faults by id, each with the servers that it keeps out of the majority."""
+        self.records: list[StepRecord] = []
+        self._plan = plan
+        self._may_compact = model.traced
+        self._elections: list[int] = []  # how long each failover took
+        self._last_writer = self.leader
+        self._leader_left_at = 0
+        self._degraded: set[str] = set()  # the servers that have had disk errors since they were last killed
+
+    @property
+    def step_records(self) -> tuple[StepRecord, ...]:
+        return tuple(self.records)
+
+    def began(self, unit: Unit, now: int) -> bool:
+        fault = unit.fault
+        separates = fault.family in STOPS or fault.shape in SEPARATING_SHAPES
+        if fault.unit in self.faults and separates:
+            self.faults[fault.unit] = unit.chosen
+        if separates and self._last_writer in unit.chosen:
+            self._leader_left_at = now
+        if fault.family in FILE_ERRORS:
+            self._degraded.update(unit.nodes)
+        elif fault.family in KILLS:
+            self._degraded.difference_update(unit.nodes)
+        return False
+
+    def ended(self, unit: int, now: int) -> None:
+        self.faults.pop(unit, None)
+
+    def _run_steps(self) -> Steps:
+        yield from self.sleep(INSTANT_NS)
+        if not (yield from self.serve(self._max_wait)):
+            return
+        yield from self._walk()
+
+        # Look for damage from the last step: first in the remaining majority, then at every server.
+        if (yield from self.restore_service()):
+            yield from self.read_keys(self.leader)
+            yield from self.heal()
+            yield from self.sleep(self.election_time)
+            yield from self.read_elsewhere()
+
+    @abstractmethod
+    def _walk(self) -> Steps:
+        """Perform the steps. If service does not return without faults, stop and leave it to the liveness check."""
+
+    def _begin_step(self, seed: int) -> None:
+        self.random.seed(seed)
+        self.records.append(StepRecord(self._now))
+
+    # Servers
+
+    @property
+    def present(self) -> list[str]:
+        """The members that may be part of the majority, as far as the walk's own faults go."""
+        absent = {name for names in self.faults.values() for name in names}
+        return [name for name in self.members if name not in absent] or self.members
+
+    def others(self, server: str) -> list[str]:
+        return [name for name in self.members if name != server]
+
+    def is_running(self, server: str) -> bool:
+        state = self.packets.servers[server]
+        return state.up and not state.blocked
+
+    def contact_for(self, server: str) -> str:
+        """Return the server itself if it has clients. Otherwise return one that has, such as a gateway."""
+        contacts = self.requests.contacts
+        return server if server in contacts else self.random.choice([*filter(self.is_running, contacts)] or contacts)
+
+    # Times
+
+    @property
+    def now(self) -> int:
+        return self._now
+
+    @property
+    def brief_time(self) -> int:
+        """A time within which a working server very likely responds."""
+        return 6 * (self.requests.latency + search_tuning.MIN_TIMEOUT_NS)
+
+    @property
+    def election_time(self) -> int:
+        """The usual length of a failover."""
+        return median_low(self._elections or [ASSUMED_ELECTION_NS])
+
+    @property
+    def election_limit(self) -> int:
+        """A time within which a connected majority very likely serves again."""
+        if not self._elections:
+            return self._max_wait
+        return min(self._max_wait, max(search_tuning.MIN_ELECTION_NS // 2, 3 * self.election_time))
+
+    def sleep(self, time: int, until: Condition = bool) -> Steps:
+        yield Until(self._now + time, until)
+
+    def await_packets(
+        self, count: int, timeout: int, among: Iterable[str] = (), ending: Ending = "packets", until: Condition = bool
+    ) -> Attempt:
+        """Wait for packets between the present servers, or these. Return whether they came."""
+        self.packets.begin(count, [*among] or self.present, self._now, ending)
+        yield Until(self._now + timeout, lambda: self.packets.is_complete or until())
+        if self.packets.is_complete:
+            yield from self.sleep(INSTANT_NS)  # A shrunk run has the next fault at a fixed time, not the packet's.
+        return self.packets.is_complete
+
+    # Faults
+
+    def new_fault(self, at: int | Trigger, *, lasts: int = UNTIL_UNDONE, **fields: Any) -> Fault:
+        """Make a fault that is about to begin. By default, it lasts until `heal`."""
+        fault = Fault(unit=next(self._unit_ids), at=at, lasts=lasts, **fields)
+        self.faults[fault.unit] = ()
+        return fault
+
+    def inject(self, **fields: Any) -> Generator[Until, None, int]:
+        """Begin a fault, and return its id. The fault model may weaken it."""
+        fault = self.new_fault(self._now, **fields)
+        self._outbox.append(Inject(fault))
+        yield from self.sleep(INSTANT_NS)
+        return fault.unit
+
+    def isolate(self, server: str) -> Generator[Until, None, int]:
+        return self.inject(family="partition", shape="isolate", on=server)
+
+    def restart(self, servers: str, *, loses_power: bool = False) -> Steps:
+        family = "power" if loses_power else "kill"
+        delay = search_tuning.instant_delay(family)
+        yield from self.inject(family=family, on=servers, delay=delay, lasts=QUICK_RESTART_NS)
+
+    def heal(self, units: Iterable[int] | None = None) -> Steps:
+        """End these faults, or all."""
+        for unit in [*(self.faults if units is None else units)]:
+            if self.faults.pop(unit, None) is not None:
+                self._outbox.append(Undo(unit))
+        yield from self.sleep(INSTANT_NS)
+
+    def repair(self) -> Steps:
+        """End all faults, and restart a server that may refuse requests because of its disk errors."""
+        yield from self.heal()
+        for server in sorted(self._degraded):
+            yield from self.restart(server)
+        self._degraded.clear()
+
+    # Requests
+
+    def write(self, server: str, timeout: int = 0) -> TargetedRequest:
+        return self.requests.write(self.contact_for(server), timeout or self.brief_time)
+
+    def read(self, server: str) -> TargetedRequest:
+        """Read the key of the last acknowledged write."""
+        return self.requests.read(self.contact_for(server), self.brief_time)
+
+    def finish(self, requests: Sequence[TargetedRequest], until: Condition = bool) -> Attempt:
+        """Wait briefly for the requests, and return whether any has succeeded."""
+        yield from self.sleep(2 * self.brief_time, lambda: until() or all(each.is_over for each in requests))
+        self.requests.drop_unsent()
+        return any(request.has_succeeded for request in requests)
+
+    def write_until(self, is_done: Condition, most: int) -> Steps:
+        """Write at the leader, a few times at once, as long as that succeeds."""
+        width = self.random.randint(1, min(3, most))
+        for _ in range(0, most, width):
+            has_written = yield from self.finish([self.write(self.leader) for _ in range(width)], is_done)
+            if is_done() or not has_written:
+                return
+
+    def write_to_compact(self, has_compacted: Condition) -> Steps:
+        """Write until a server compacts its files. If many writes are not enough, do not try again in this run."""
+        if not self._may_compact:
+            return
+        acknowledged = self.requests.success_count
+        yield from self.write_until(has_compacted, MAX_WRITES)
+        self._may_compact = bool(has_compacted()) or self.requests.success_count - acknowledged < MAX_WRITES
+
+    def read_keys(self, server: str) -> Steps:
+        for key in self.requests.recent_keys:
+            yield from self.finish([self.requests.read_key(self.contact_for(server), key, self.brief_time)])
+
+    def read_elsewhere(self) -> Steps:
+        """Read the last acknowledged write at every server but the leader, including those that are cut off."""
+        yield from self.sleep(INSTANT_NS)  # A read with the time of the acknowledgment would be concurrent with it.
+        readers = [name for name in self.requests.contacts if name != self.leader and self.is_running(name)]
+        yield from self.finish([self.read(name) for name in readers])
+
+    def serve(self, timeout: int, *, stops_at_commit: bool = False) -> Attempt:
+        """Wait until a new write is acknowledged, or with `stops_at_commit` only until its response is sent.
+
+        Requests cost CPU time, so they are rare during an election. But a server that seems to have won gets one at
+        once, because a deposed leader is dangerous only for a short time.
+        """
+        started_at = self._now
+        writes: list[TargetedRequest] = []
+
+        def is_served() -> bool:
+            return any(write.has_succeeded for write in writes)
+
+        is_due = self.leader in self.present or len(self.present) == 1
+        while not is_served() and self._now < started_at + timeout:
+            self.leader = self.leader if is_due else self.random.choice(self.present)
+            if sum(not write.is_over and write.server == self.leader for write in writes) < 2:
+                writes.append(self.write(self.leader, self.election_time // 2 + self.brief_time))
+            gap = max(self.election_time // PROBES_PER_ELECTION, (self._now - started_at) // PROBES_PER_ELECTION)
+            is_due = yield from self.await_packets(1, gap, ending="broadcast", until=is_served)
+            if is_due:
+                _, self.leader = self.packets.packets[-1]
+                if stops_at_commit and self.packets.has_responded:
+                    break
+                yield from self.finish(writes[-1:], is_served)
+        self.requests.drop_unsent()
+        if is_served():
+            self._record_leader(likely_leader(self.packets.servers, self.present, self.leader))
+        return is_served() or self._now < started_at + timeout
+
+    def restore_service(self) -> Attempt:
+        """Wait until clients are served. If the active faults prevent that, end them."""
+        if (self.faults or self._degraded) and (yield from self.serve(self.election_limit)):
+            return True
+        yield from self.repair()
+        return (yield from self.serve(self._max_wait))
+
+    def _record_leader(self, leader: str) -> None:
+        if leader != self._last_writer and self._leader_left_at:
+            self._elections.append(self._now - self._leader_left_at)
+        self.leader = self._last_writer = leader
+        self._leader_left_at = 0

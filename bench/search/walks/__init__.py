@@ -1,0 +1,1 @@
+"""The search strategies that run narrow and combined walks (bench/runner/walks/)."""

@@ -1,0 +1,82 @@
+"""Generates the steps of narrow and combined walks from a test's seed."""
+
+from collections import Counter
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from itertools import product
+from random import Random
+from typing import Final
+
+from msgspec.structs import asdict, replace
+
+from splitbrain.nemesis import search_tuning
+from splitbrain.nemesis.plan import Outline, Plan
+from splitbrain.nemesis.sampling import weighted
+from splitbrain.nemesis.walk_steps import CombinedStep, NarrowStep, pair_name
+from splitbrain.systems.random_streams import stream
+
+from ...definition.test import Test
+from ...dense import themes
+from ...dense.planning import steps_of_style
+from ...runner.preparation import selected_families
+from ...runner.walks.faults import FAULTS
+from ...runner.walks.sequels import SEQUELS
+from ..churn.planning import churn_groups
+from ..rotation import ThemeName
+from .grammar import Grammar, grammars_of
+
+THEMES: Final[Mapping[ThemeName, themes.Theme]] = {
+    "failovers": themes.FAILOVERS,
+    "recoveries": themes.RECOVERIES,
+    "competing leaders": themes.COMPETING_LEADERS,
+}
+
+
+def with_combined_walk(test: Test, pair_counts: Mapping[str, int], avoided: Collection[str] = ()) -> Test:
+    """Give the test a walk that prefers the pairs with the lowest counts, and has none of the `avoided` faults."""
+    random = stream(test.seed, "nemesis", "combined walk")
+    grammars = grammars_of(test)
+    [grammar] = random.choices(grammars, [grammar.servers for grammar in grammars])
+    faults = [fault for fault in grammar.faults if fault not in avoided] or grammar.faults
+    steps = _combined_steps(grammar, faults, Counter(pair_counts), random)
+    return replace(test, plan=Plan((), Outline(test.time), combined=tuple(steps)))
+
+
+def with_narrow_walk(test: Test, theme: ThemeName) -> Test:
+    random = stream(test.seed, "nemesis", "narrow walk")
+    group, _ = random.choice(churn_groups(test))
+    families = selected_families(test)
+    steps = []
+    for _ in range(search_tuning.NARROW_STYLES):
+        loses_power = "power" in families and random.random() < search_tuning.POWER_FAILURES
+        for step in steps_of_style(THEMES[theme], group, families, random):
+            fields = {name: value for name, value in asdict(step).items() if name in NarrowStep.__struct_fields__}
+            # Most fault models let all servers stop at once only in a power failure.
+            needs_power = step.restart == "all" and "power" in families
+            steps.append(NarrowStep(**fields, loses_power=needs_power or (loses_power and step.restart != "nobody")))
+    return replace(test, plan=Plan((), Outline(test.time), narrow=tuple(steps)))
+
+
+def _combined_steps(
+    grammar: Grammar, faults: Sequence[str], counts: Counter[str], random: Random
+) -> Iterator[CombinedStep]:
+    """A walk has only a few activities and faults, because a bug often needs the same kind of step twice."""
+
+    def count(pair: tuple[str, str]) -> int:
+        return counts[pair_name(*pair)]
+
+    def few(choices: Sequence[str], required: str) -> list[str]:
+        further = random.sample(choices, min(len(choices), random.choice(search_tuning.FURTHER_CHOICES)))
+        return [*dict.fromkeys((required, *further))]
+
+    all_pairs = [*product(grammar.activities, faults)]
+    random.shuffle(all_pairs)
+    rarest_activity, rarest_fault = min(all_pairs, key=count)
+    pairs = [*product(few(grammar.activities, rarest_activity), few(faults, rarest_fault))]
+    for _ in range(search_tuning.COMBINED_STEPS):
+        activity, fault = min(random.choices(pairs, k=2), key=count)
+        counts[pair_name(activity, fault)] += 1
+        weights = {
+            name: SEQUELS[name].weight_after_damage if FAULTS[fault].damages_files else SEQUELS[name].weight
+            for name in grammar.sequels
+        }
+        yield CombinedStep(activity, fault, weighted(weights, random), random.getrandbits(32), grammar.group)
