@@ -76,6 +76,7 @@ RUNS = {
     "stalls_syncs": "sync-point",
     "stops_at_symptoms": "crash",
     "tests_after_recovery": "app-4",
+    "tolerates_disk_errors_and_jumps": "clock-jump",
     "tracks_file_copies": "machine-7",
     "triggers_select_roles": "role-trigger",
     "upgrades_gracefully": "upgrade",

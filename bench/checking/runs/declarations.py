@@ -9,6 +9,7 @@ from dataclasses import asdict, replace
 from splitbrain.nemesis.family import type_of
 from splitbrain.nemesis.fault import Fault
 from splitbrain.systems.system import Tolerance, deployment_of
+from splitbrain.systems.traits import has_verified_declaration
 
 from ...definition import catalogue
 from ...definition.test import Test
@@ -33,7 +34,12 @@ def declaration_with(test: Test, **changes: object) -> str:
 def enabling_advice(run: RunMetrics, fault: Fault) -> str:
     """Name the declaration that allows a refused fault. Return "" if it is allowed, or the user has none to edit."""
     test, fault_type = run.test, type_of(fault.family)
-    if catalogue.bundled(test.system) or test.beyond_tolerance or run.system.lab or run.system.cluster:
+    if (
+        catalogue.bundled(test.system)
+        or test.beyond_tolerance
+        or has_verified_declaration(run.system)
+        or run.system.cluster
+    ):
         return ""
     if catalogue.is_simulated_compose_file(test.system, test.world):
         return ""

@@ -72,7 +72,9 @@ def _of_exit(crash: Crash, run: RunMetrics) -> Explanation:
     if crash.excuse == IGNORE_IN_LOG:  # The watcher records each distinct report once.
         return Explanation(remark=f"{crash.sentence}, which matches {IGNORE_IN_LOG}", is_declared=True)
     first, *later = (
-        each for each in run.finished.summary.crashes if (each.node, each.excuse) == (crash.node, crash.excuse)
+        each
+        for each in run.finished.summary.crashes
+        if (each.node, each.excuse) == (crash.node, crash.excuse) and may_excuse(each.excuse, each.origin)
     )
     count_note = f" (the first of {len(later) + 1} times)" if later else ""
     exits = f"{first.sentence}{count_note}; see its log"

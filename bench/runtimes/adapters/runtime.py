@@ -190,7 +190,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             seed=test.seed,
             beyond_tolerance=test.beyond_tolerance,
             is_handwritten=bool(test.schedule),
-            explains_refusals=test.rules.explains_refusals,
+            explains_refusals=test.rules.tolerates_disk_errors_and_jumps,
         )
 
         # Track the operations and the state of the run.

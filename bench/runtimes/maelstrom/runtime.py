@@ -118,7 +118,7 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
             model=config.system.fault_model,
             seed=config.test.seed,
             beyond_tolerance=config.test.beyond_tolerance,
-            explains_refusals=config.test.rules.explains_refusals,
+            explains_refusals=config.test.rules.tolerates_disk_errors_and_jumps,
         )
 
     def _watch_logs(self, now: Callable[[], int], *, is_simulated: bool) -> None:

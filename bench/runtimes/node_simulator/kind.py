@@ -40,7 +40,7 @@ def _open(config: RuntimeConfig) -> Simulation:
         observed=config.observed,
         moves=test.trace,  # a model checker's counterexample to follow
         options=test.options,
-        explains_refusals=test.rules.explains_refusals,
+        explains_refusals=test.rules.tolerates_disk_errors_and_jumps,
     )
 
 

@@ -75,7 +75,7 @@ class Simulation(BaseRuntime[FaultInjector]):
         observed: Record each handler's effects, which takes several times as long.
         moves: A trace to follow at the start of the run.
         options: The test's options, of which the log patterns apply to services.
-        explains_refusals: The compatibility flag.
+        explains_refusals: False in replays of releases up to 0.12, which recorded less specific reasons.
     """
 
     restart = 0

@@ -1,5 +1,7 @@
 """etcd: a Raft-based key-value store, accessed through the JSON gateway of its v3 API."""
 
+from dataclasses import replace
+
 from ..catalogue import DATABASES
 from ..declare import MINORITY_WITHOUT_EXPIRY, external
 from ..watches.watcher import with_watches
@@ -11,7 +13,8 @@ unwatched = external(
     DATABASES["etcd"].summary,
     Etcd(),
     note="a majority of members must be up and connected; serializable reads may be stale, as etcd documents",
-    tolerance=MINORITY_WITHOUT_EXPIRY,
+    # etcd documents that it survives hardware failures of a minority. It makes no promise about clocks.
+    tolerance=replace(MINORITY_WITHOUT_EXPIRY, disk_errors=True, clock_jumps=None),
     workloads=("register", "set"),
     options={"reads": ("linearizable", "serializable"), "adds": ("plain", "guarded")},
     knobs={"snapshot_count": SNAPSHOT_COUNT},

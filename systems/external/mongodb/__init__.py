@@ -13,7 +13,7 @@ unwatched = external(
     MongoDB(),
     note="a majority of members must be up and connected; a failover may roll back writes with w=1, and only "
     "linearizable reads are never stale, as MongoDB documents",
-    tolerance=MINORITY_WITHOUT_EXPIRY,
+    tolerance=MINORITY_WITHOUT_EXPIRY,  # No clock jumps: MongoDB's documentation asks for NTP.
     workloads=("register", "set", "append", "ranges"),
     options={
         "w": ("majority", "1"),

@@ -1,5 +1,7 @@
 """NATS JetStream: a key-value bucket with three replicas."""
 
+from dataclasses import replace
+
 from splitbrain.support.units import SECOND
 
 from ..catalogue import DATABASES
@@ -17,7 +19,8 @@ unwatched = external(
         "a majority of servers must be up and connected; direct reads are served by any replica and may be stale; "
         "without sync=always a power failure loses acknowledged writes"
     ),
-    tolerance=MINORITY_WITHOUT_EXPIRY,
+    # No documented promise is known for disk errors or clocks.
+    tolerance=replace(MINORITY_WITHOUT_EXPIRY, clock_jumps=None),
     workloads=("register", "set"),
     options={
         "reads": ("leader", "direct"),

@@ -1,5 +1,7 @@
 """PostgreSQL: a single server, which is killed and restarted."""
 
+from dataclasses import replace
+
 from ...system import TRANSACTIONAL
 from ..catalogue import DATABASES
 from ..declare import MINORITY_WITHOUT_EXPIRY, external
@@ -19,7 +21,8 @@ unwatched = external(
     Postgres(),
     note="one server, down while it restarts; without synchronous commit the last transactions may be lost, and weaker "
     "isolation than serializable allows anomalies, as PostgreSQL documents",
-    tolerance=MINORITY_WITHOUT_EXPIRY,
+    # PostgreSQL documents that it may panic at a full disk or a failed sync, without corruption. Clocks: no promise.
+    tolerance=replace(MINORITY_WITHOUT_EXPIRY, disk_errors=True, clock_jumps=None),
     workloads=("register", "bank", "set", *TRANSACTIONAL, "ranges"),
     isolation=LEVELS,
     options={"synchronous_commit": ("on", "off"), "isolation": tuple(ISOLATION), **DRIVER_OPTION},

@@ -18,7 +18,7 @@ unwatched = external(
     Redis(),
     note="a failover loses unreplicated writes; neither WAIT nor min-replicas makes Redis linearizable",
     # With zeros in its log, Redis exits and asks for `redis-check-aof --fix`.
-    tolerance=replace(MINORITY, zeros=False, expiry=False),
+    tolerance=replace(MINORITY, zeros=False, expiry=False),  # Sentinel documents that it depends on its clock.
     workloads=("register", "set"),
     options={"guarantee": ("default", "wait", "min-replicas"), "appendfsync": ("everysec", "always"), **DRIVER_OPTION},
 )

@@ -43,6 +43,7 @@ RUNS = {
     "machine-7": test("servers:machine", 7, faults="faults/power.json", **ONE_SECOND),
     "skipped-time": test("servers:machine", 8, faults="faults/idle.json", **ONE_SECOND),
     "file-errors": test("servers:machine", 6, faults="faults/files.json", beyond_tolerance=True, **ONE_SECOND),
+    "clock-jump": test("servers:machine", 10, faults="faults/jump.json", **ONE_SECOND),
     "blackout": test("servers:plain", 4, faults="kill,power", plan=crash_points(("blackout",), "kill", "power")),
     "sync-point": test("servers:plain", 7, faults="power", plan=crash_points(("burst",), at_syncs="power"), rate=2),
     "depose": test("servers:shared", 5, faults="partition", plan=crash_points(("depose",)), rate=2, **REPLICAS),
