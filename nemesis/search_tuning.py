@@ -51,12 +51,14 @@ CHURN_KEYS: Final = 16
 
 # Walks (bench/search/walks/planning.py, sizes.py)
 
-COMBINED_STEPS: Final = 24
+COMBINED_STEPS: Final = 40
 NARROW_STYLES: Final = 5
-"""The length of a combined walk, and that of a narrow one in styles. Each run draws its own knobs and pairs."""
-FURTHER_CHOICES: Final = (1, 2, 3)
-"""The number of random activities, and of random faults, that a combined walk adds to its rarest pair."""
-WALK_CLIENTS_PER_SERVER: Final = 3
+"""The length of a combined walk, and the most styles of a narrow one. Each run draws its own knobs and pairs."""
+MILD_WALKS, MILD_STEPS = 0.7, 0.4
+"""The share of combined walks in which a mild fault accompanies the others, and of their steps that have it."""
+ONLY_MILD_STEPS: Final = 0.25
+"""The share of those steps without another fault. A second fault often delays a failover until a lease has ended."""
+WALK_CLIENTS_PER_SERVER: Final = 4
 """Some clients wait long for a response, and the others must still be able to reach their server."""
 
 # Planning a crash-point run (bench/search/crash_points/planning.py, coverage_table.py)
@@ -257,6 +259,8 @@ PROBE_GROWTH: Final = 0.15
 """The time between two probes for a leader: at least PROBE_GAP_NS, or this fraction of the time waited so far."""
 BACKLOG_DRAIN_NS: Final = 60 * MILLISECOND
 """The time in which servers respond to the packets that a partition held back. An election begins later."""
+BROADCAST_TIME_NS: Final = MILLISECOND
+"""A server sends the packets of one broadcast within this time."""
 REACTION_TIME_NS: Final = 20 * MILLISECOND
 """A server reacts to a packet within this time, including a few syncs. Heartbeats are usually further apart."""
 MAX_ROLE_AGE_NS: Final = 450 * MILLISECOND

@@ -3,6 +3,7 @@
 from typing import Literal
 
 from msgspec import Struct
+from msgspec.structs import force_setattr
 
 
 class CombinedStep(Struct, frozen=True, omit_defaults=True, repr_omit_defaults=True):
@@ -16,6 +17,7 @@ class CombinedStep(Struct, frozen=True, omit_defaults=True, repr_omit_defaults=T
         sequel: How the step then looks for damage, such as `promote`.
         seed: Decides the details: the victim, and the packet or file call at which the fault begins.
         group: The group whose servers take part, in a system with several. The first step decides for its whole run.
+        also: Further faults that meet the activity. They take no server away, and so can accompany any other.
     """
 
     activity: str
@@ -23,10 +25,14 @@ class CombinedStep(Struct, frozen=True, omit_defaults=True, repr_omit_defaults=T
     sequel: str
     seed: int
     group: str = ""
+    also: tuple[str, ...] = ()
+
+    def __post_init__(self) -> None:
+        force_setattr(self, "also", tuple(self.also))  # Keep the plan hashable if the caller passed a list.
 
     @property
-    def pair(self) -> str:
-        return pair_name(self.activity, self.fault)
+    def faults(self) -> tuple[str, ...]:
+        return self.fault, *self.also
 
 
 class NarrowStep(Struct, frozen=True, kw_only=True, omit_defaults=True, repr_omit_defaults=True):
@@ -64,11 +70,11 @@ class NarrowStep(Struct, frozen=True, kw_only=True, omit_defaults=True, repr_omi
 class StepRecord(Struct, frozen=True):
     """A step that a run has begun at the time `started` (nanoseconds).
 
-    `unit` is the id of the fault that met a combined step's activity, and None if either of them did not happen.
+    `units` has the id of each fault that met a combined step's activity, by its name in the step.
     """
 
     started: int
-    unit: int | None = None
+    units: dict[str, int] = {}
 
 
 def pair_name(activity: str, fault: str) -> str:

@@ -66,6 +66,11 @@ def may_drop_requests(system: System) -> bool:
     return bool(system.program)
 
 
+def keeps_data_on_disk(system: System) -> bool:
+    """False for a store with `durable=False`, whose `Tolerance` cannot enable restarts."""
+    return getattr(system.database, "_is_durable", True)
+
+
 def retries_requests(system: System) -> bool:
     """Whether clients repeat a changing request whose outcome is unknown, with the same id."""
     protocol = _store_protocol(system)

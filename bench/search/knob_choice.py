@@ -5,6 +5,7 @@ A run's variant (rotation.py) names one of these rules, and its seed determines 
     any       every third seed has the defaults, and the others draw from the whole range
     default   no knob changes
     low       all knobs are low, because a short run reaches no higher threshold
+    lowest    lower still, so that a few writes cause a compaction
     odd low   only the first, third and so on, because one low knob can hide the bugs of another
     even low  only the others. For example, small batches matter only while no snapshot has replaced the log.
 """
@@ -44,7 +45,7 @@ def draw_knobs(knobs: Mapping[str, Knob], seed: int, rule: KnobRule = "any") -> 
     names = [*knobs]
     if rule in ("odd low", "even low"):
         names = names[::2] if rule == "odd low" else names[1::2]
-    part = 1 if rule == "any" else LOW_PART
+    part = {"any": 1, "lowest": LOW_PART / 2}.get(rule, LOW_PART)
     # Each knob has its own stream, so that setting or adding one does not change the others.
     values = {name: _draw(knobs[name], stream(seed, "knobs", name), part) for name in names}
     return {name: value for name, value in values.items() if value != knobs[name].default}

@@ -14,7 +14,7 @@ from typing import Final, Literal
 
 from splitbrain.reports.metrics.search_cost import RunKind
 
-KnobRule = Literal["any", "default", "low", "odd low", "even low"]
+KnobRule = Literal["any", "default", "low", "lowest", "odd low", "even low"]
 """How a run sets the system's knobs (knob_choice.py)."""
 ThemeName = Literal["failovers", "recoveries", "competing leaders"]
 
@@ -83,25 +83,25 @@ class Rotation:
 STORES: Final = Rotation(
     first=(
         Variant("aimed"),
-        Variant("combined", knobs="low", appends=True),
+        Variant("combined", knobs="lowest", appends=True),
         Variant("narrow", knobs="even low", appends=True),
         Variant("combined", knobs="default", appends=True),
         Variant("stall"),  # If the servers have one thread, random faults replace it, and count as the run below.
         Variant("narrow", knobs="odd low", appends=True, theme="recoveries"),
         Variant("combined", knobs="odd low", appends=True),
-        Variant("aimed", knobs="low"),
+        Variant("combined", knobs="lowest", appends=True),
         Variant("narrow", knobs="default", appends=True, theme="competing leaders"),
-        Variant("combined", knobs="low"),
-        HOT_KEY,
         Variant("combined", knobs="even low", appends=True),
-        Variant("narrow", knobs="default", appends=True),
+        Variant("aimed", knobs="low"),
+        HOT_KEY,
+        Variant("narrow", knobs="even low", appends=True, theme="recoveries"),
+        Variant("combined", knobs="low"),
         Variant("drawn", knobs="default"),
-        Variant("combined", knobs="low", appends=True),
         Variant("aimed", knobs="default", large_values=True, is_brief=True),
         Variant("narrow", appends=True, servers=5),
     ),
     later=(
-        Variant("narrow", knobs="default", theme="recoveries"),
+        Variant("narrow", knobs="default"),
         Variant("combined", appends=True, servers=5),
         Variant("aimed", appends=True),
         Variant("aimed", large_values=True),

@@ -5,6 +5,7 @@ A *site* is the name of such a point. An effect has a `place` if its fault began
 
 from splitbrain.nemesis.family import KILLS
 from splitbrain.nemesis.injection.point_kinds import coverage_key, family_at
+from splitbrain.nemesis.walk_steps import pair_name
 from splitbrain.reports.metrics.crash_points import RunCoverage
 
 from ..pipeline.run import RunResult
@@ -18,7 +19,11 @@ def coverage_of(result: RunResult) -> RunCoverage | None:
     record, aim = result.record, result.plan.aim
     points = [effect.place for effect in record.effects if effect.place is not None and effect.family in KILLS]
     effective = {effect.unit for effect in record.effects if effect.count}
-    steps = [*zip(result.plan.combined, result.timing.steps, strict=False)]  # The run may have ended early.
+    pairs = [
+        (pair_name(step.activity, fault), outcome.units.get(fault) in effective)
+        for step, outcome in zip(result.plan.combined, result.timing.steps, strict=False)  # It may have ended early.
+        for fault in step.faults
+    ]
     # `moments` has the events at which a fault could have begun. The `type` of a "point" event is its site.
     seen = {trigger.type for trigger in result.moments if trigger.moment == "point"}
     # The sites that no earlier run tried, and for which this run has a fault type.
@@ -34,6 +39,6 @@ def coverage_of(result: RunResult) -> RunCoverage | None:
         # The failure was traced to the `blamed` sites, but faults at `only` those did not reproduce it.
         needs_earlier_faults=aim is not None and bool(aim.blamed) and not aim.only,
         has_sites=bool(result.file_operations),
-        pairs=tuple(step.pair for step, outcome in steps if outcome.unit in effective),
-        missed_pairs=tuple(step.pair for step, outcome in steps if outcome.unit not in effective),
+        pairs=tuple(pair for pair, has_run in pairs if has_run),
+        missed_pairs=tuple(pair for pair, has_run in pairs if not has_run),
     )

@@ -74,6 +74,8 @@ def for_churn(test: Test, servers: int, fixed: Collection[str]) -> dict[str, int
 def for_walk(test: Test, servers: int, fixed: Collection[str]) -> dict[str, int]:
     """Choose sizes for a walk: those of quorum churn, and several clients for each server."""
     sizes = for_churn(test, servers, fixed)
+    if test.workload == "kv":  # Appends overwrite nothing, so a few keys are enough.
+        sizes.pop("keys", None)
     server_count = len(deploy(resolve(test)[0], replace(test, **sizes)).servers)
     clients = search_tuning.WALK_CLIENTS_PER_SERVER * server_count
     if "clients" not in fixed and sizes.get("clients", test.clients) < clients:

@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 from ..cluster.primitives import ServerState
 from ..scene import Ending
-from ..search_tuning import REACTION_TIME_NS
+from ..search_tuning import BROADCAST_TIME_NS, REACTION_TIME_NS
 
 
 class _Reaction(NamedTuple):
@@ -44,10 +44,13 @@ class PacketCount:
         """The first server that sent any packet to a peer since `begin`, even one that did not count."""
         self.has_responded = False
         """Whether the receiver of the last packet that counted has responded to a client."""
+        self.broadcaster = ""
+        """The external server that last sent to several peers at once, as a leader or a candidate does."""
+        self._last_peer_send = ("", "", 0)
         self.responder = ""
-        """The server that last sent a message to a client. Only the simulator of nodes sets this and `replies`."""
+        """The server that last sent a message to a client."""
         self.replies: list[str] = []
-        """The message classes with which servers have replied to each other, in the order of their first use."""
+        """The message classes with which Python nodes have replied to each other, in the order of their first use."""
         self._ending: Ending = "packets"
         self._target = self._since = 0
         self._among: Collection[str] = ()
@@ -94,6 +97,13 @@ class PacketCount:
         """
         if src not in self.servers:  # A client's request.
             self._reactions.pop(dst, None)
+        elif dst not in self.servers:
+            self.responder = src
+        elif src in self._among:
+            last_src, last_dst, last_sent = self._last_peer_send
+            if src == last_src and dst != last_dst and sent <= last_sent + BROADCAST_TIME_NS:
+                self.broadcaster = src
+            self._last_peer_send = src, dst, sent
         reaction = self._reactions.get(src)
         if self.is_complete or reaction is None or sent > reaction.sent + REACTION_TIME_NS:
             return False

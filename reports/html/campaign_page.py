@@ -5,7 +5,7 @@ such as `good`, `bad` or `dim`. A `status`, such as `new`, compares a failure gr
 """
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from ..metrics.branches import Branches
 from ..model.assertions import Share, shares_sentence
@@ -91,6 +91,16 @@ class SystemCoverage:
     tested: RunCounts
     branches: Branches | None = None
     shares: Sequence[Share] = ()  # For each assertion, how many runs met it.
+    pairs: Mapping[tuple[str, str], int] = field(default_factory=dict)
+    """How often each activity of combined walks has met each fault."""
+
+    @property
+    def activities(self) -> list[str]:
+        return [*dict.fromkeys(activity for activity, _ in self.pairs)]
+
+    @property
+    def paired_faults(self) -> list[str]:
+        return [*dict.fromkeys(fault for _, fault in self.pairs)]
 
     @property
     def shares_sentence(self) -> str:

@@ -52,9 +52,9 @@ class RunCoverage(Struct, frozen=True, kw_only=True, omit_defaults=True):
     avoided: tuple[str, ...] = ()
     """The risky faults and sizes that the system did not tolerate (see `bench/search/risky_settings.py`)."""
     pairs: tuple[str, ...] = ()
-    """For each step of a combined walk in which a fault met an activity and had an effect, the name of that pair."""
+    """For each fault of a combined walk that met its activity and had an effect, the name of that pair."""
     missed_pairs: tuple[str, ...] = ()
-    """The pairs of its other steps."""
+    """The pairs of its other faults."""
 
 
 @dataclass

@@ -58,6 +58,7 @@ class StoreAdapter(Adapter):
     admin: Mapping[str, AdminStep | tuple[AdminStep, AdminStep]]
 
     _is_store = True
+    _is_durable = True
     # Stops `Adapter.ready` from opening a test connection to servers without clients. A backup may mistake it for the
     # primary's connection, and Splitbrain detects a listening port without one.
     _probes_internal_ports = False

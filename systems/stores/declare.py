@@ -169,6 +169,7 @@ def store(
     adapter._rejects_as_follower = lab is None and isinstance(client, StoreProtocol) and client.not_leader != ()
     adapter.ports = (port,) if port else ()
     adapter.fail_on_log, adapter.ignore_in_log = fail_on_log, ignore_in_log
+    adapter._is_durable = durable
     adapter.unprivileged = unprivileged
     adapter.localhost_ports = localhost_ports
     adapter.groups = _starting_in_turn(groups) if join or "join" in kinds else groups

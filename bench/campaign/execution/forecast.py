@@ -38,6 +38,10 @@ class Forecast:
     upcoming: Mapping[str, Estimate] = field(default_factory=dict)
     attempted: frozenset[str] = frozenset()
     """The features of the plans of finished runs. A run may have ended before its feature had an effect."""
+    pairs: tuple[tuple[str, str], ...] = ()
+    """The activities and faults that its walks can combine."""
+    never_tested: tuple[str, ...] = ()
+    """The faults and activities that the system's declaration rules out, each with its remedy."""
 
 
 @dataclass(frozen=True)

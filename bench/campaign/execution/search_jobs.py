@@ -11,6 +11,7 @@ commands.
 from collections import defaultdict
 from collections.abc import Collection, Sequence
 from copy import deepcopy
+from dataclasses import replace as changed
 from math import inf
 from pathlib import Path
 from typing import get_args
@@ -30,6 +31,8 @@ from ...search.coverage_table import CoverageTable, key_of, read_table, write_ta
 from ...search.crash_points.planning import is_traced
 from ...search.knob_choice import draw_knobs, open_knobs, with_knobs
 from ...search.scheduler import Scheduler, kinds_of, rotation_of
+from ...search.untested import never_tested
+from ...search.walks.grammar import pairs_of, supports_walks
 from ...search.workload_choice import open_workloads, workload_for
 from ...storage.file_names import SITES
 from .forecast import Forecast, Outlook, forecast
@@ -91,7 +94,8 @@ class SearchJobs:
         with_default_faults = set()
         for index, test in enumerate(job.test for job in self._tests):
             if not (test.schedule or test.plan or test.probe):
-                forecasts[test.system].append(self._forecast(index) if index in self._schedulers else Forecast())
+                upcoming = self._forecast(index) if index in self._schedulers else Forecast()
+                forecasts[test.system].append(_with_limits(upcoming, test))
                 if _has_default_faults(test):
                     with_default_faults.add(test.system)
         return Outlook(dict(forecasts), frozenset(with_default_faults))
@@ -151,6 +155,14 @@ class SearchJobs:
             localizes=planned_run.needs_search_run,
             skip_localization=planned_run.skip_localization,
         )
+
+
+def _with_limits(upcoming: Forecast, test: Test) -> Forecast:
+    try:
+        pairs = pairs_of(test) if supports_walks(test) else ()
+        return changed(upcoming, pairs=pairs, never_tested=tuple(never_tested(test)))
+    except SplitbrainError:  # Its runs have reported this.
+        return upcoming
 
 
 def _has_default_faults(test: Test) -> bool:

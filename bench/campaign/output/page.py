@@ -28,7 +28,7 @@ from ..grouping.failure_groups import FailureGroup
 from ..grouping.tally import Tally
 from ..tracking.failure_db import StatusEntry, tone_of
 from ..tracking.triage import Triage, UnseenFailure
-from .search_coverage import coverage_sentences
+from .search_coverage import coverage_sentences, pair_counts
 from .stored_groups import saved_example, tracked_group_row, trend
 from .terminal import (
     absence_sentences,
@@ -60,7 +60,13 @@ def overview(
     ]
     groups += [_absent_group(directory, triage, each) for each in triage.absent[: MAX_LISTED - len(groups)]]
     systems = [
-        view.SystemCoverage(tally.name_of(system), tested, tally.coverage.get(system), tally.assertions.get(system, ()))
+        view.SystemCoverage(
+            tally.name_of(system),
+            tested,
+            tally.coverage.get(system),
+            tally.assertions.get(system, ()),
+            pair_counts(tally, system),
+        )
         for system, tested in sorted(tally.by_system.items())
     ]
     verdict, tone = VERDICTS.get(triage.exit_code, ("INCONCLUSIVE", "unsure"))

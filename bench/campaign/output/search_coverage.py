@@ -1,7 +1,8 @@
-"""Says in at most three lines what a pass covers:
+"""Says in at most four lines what a pass covers:
 
     Tried: crash-point injection (15 of 23 points), random faults (9 types), quorum churn (14 steps), skipped time
     Not reached: large values, 5 servers. About 10 more runs would reach them (--seeds 13)
+    Never tested: retries (pass `retry=True` to the client)
     myraft: no message reached Server.on_Install
 
 A feature that concerns only some of the systems follows their names.
@@ -11,6 +12,7 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator, Mapping
 from typing import Final
 
+from splitbrain.nemesis.walk_steps import pair_name
 from splitbrain.reports.formatting.labels import fault_name
 from splitbrain.reports.formatting.text import pluralize, sanitize_text
 from splitbrain.reports.metrics.crash_points import SiteCoverage
@@ -34,9 +36,16 @@ def coverage_sentences(tally: Tally, *, verbose: bool = False) -> list[str]:
     if verbose or not tally.failures:
         sentences.append(_tried(tally, tried))
     if not tally.failures:
-        sentences.append(_not_reached(tally, tried))
+        sentences += (_not_reached(tally, tried), _never_tested(tally))
     sentences.append(_unreached_handlers(tally, verbose=verbose))
     return [sentence for sentence in sentences if sentence]
+
+
+def pair_counts(tally: Tally, system: str) -> dict[tuple[str, str], int]:
+    """Return how often each activity has met each fault that the system allows."""
+    counts = tally.sites.get(system, SiteCoverage()).pairs
+    possible = (pair for forecast in tally.outlook.forecasts.get(system, ()) for pair in forecast.pairs)
+    return {pair: counts[pair_name(*pair)] for pair in possible}
 
 
 def _tried(tally: Tally, tried: Mapping[str, set[str]]) -> str:
@@ -67,6 +76,17 @@ def _not_reached(tally: Tally, tried: Mapping[str, set[str]]) -> str:
     else:
         advice = f"A search would reach {them} in about {pluralize(seeds, 'run')} (--until-failure --seeds {seeds})"
     return f"Not reached: {_features(tally, estimates)}. {advice}"
+
+
+def _never_tested(tally: Tally) -> str:
+    """List what none of a system's tests can reach."""
+    parts = []
+    for system, (first, *others) in sorted(tally.outlook.forecasts.items()):
+        common = [text for text in first.never_tested if all(text in other.never_tested for other in others)]
+        if common and system in tally.tried:
+            where = f"in {sanitize_text(tally.name_of(system))}: " if len(tally.operations) > 1 else ""
+            parts.append(where + ", ".join(common))
+    return f"Never tested: {'; '.join(parts)}" if parts else ""
 
 
 def _earliest(tally: Tally, system: str, tried: set[str]) -> Iterator[tuple[str, Estimate]]:
@@ -105,8 +125,10 @@ def _counts(tally: Tally, feature: str, systems: Collection[str]) -> str:
         return pluralize(sum(len(each.stalled) for each in sites), "location")
     if feature in ("walk", "dense", "narrow", "combined"):
         steps = pluralize(sum(tally.tried[system].steps[feature] for system in systems), "step")
-        pairs = pluralize(sum(len(each.pairs) for each in sites), "pair")
-        return f"{steps}, {pairs}" if feature == "combined" else steps
+        if feature != "combined":
+            return steps
+        counts = [count for system in systems for count in pair_counts(tally, system).values()]
+        return f"{steps}, {sum(map(bool, counts))} of {pluralize(len(counts), 'pair')}"
     if feature == "drawn":
         types = sorted({fault_name(name) for system in systems for name in tally.tried[system].random_fault_types})
         return ", ".join(types) if len(types) <= MAX_NAMED else f"{len(types)} types"

@@ -3,6 +3,8 @@
 from collections.abc import Sequence
 from typing import Final
 
+from msgspec.structs import replace
+
 from splitbrain.support.units import SECOND, seconds_of
 from splitbrain.systems.database import Adapter
 from splitbrain.systems.stores.adapter import StoreAdapter
@@ -38,6 +40,8 @@ def warm_up(
     """
     if system.database is None or test.requests or workload.script or not calls.warms_up:
         return None
+    if test.plan and test.plan.steps:  # Each of a walk's many clients would keep retrying until the first election.
+        test = replace(test, clients=min(test.clients, test.servers))
     declared_limit = 0
     if system.database.starts_within != Adapter.starts_within:  # The adapter overrides the default.
         declared_limit = round(seconds_of("starts_within", system.database.starts_within) * SECOND)

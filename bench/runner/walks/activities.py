@@ -8,8 +8,6 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final
 
-from splitbrain.nemesis.search_tuning import BACKLOG_DRAIN_NS
-
 from ..controllers.stepped import Steps
 from .interruption import Interruption
 from .walker import Walker
@@ -20,18 +18,25 @@ COMPACTION: Final = "compaction"
 
 @dataclass(frozen=True)
 class Activity:
-    """`family` is the fault type that provokes it, if any, and `servers` the smallest group that has it."""
+    """An activity that a step can provoke.
+
+    Attributes:
+        family: The fault type that provokes it, if any.
+        servers: The size of the smallest group that has it.
+        share: Its relative number of steps. It is higher for one with many states, or whose steps are cheap.
+    """
 
     run: Callable[[Walker, Interruption], Steps]
     family: str = ""
     servers: int = 1
+    share: int = 1
     needs_failover: bool = False
     needs_files: bool = False
 
 
 def _write(walker: Walker, interruption: Interruption) -> Steps:
     yield from interruption.arm(walker.leader, walker.members)
-    writes = [walker.write(walker.leader, walker.election_limit) for _ in range(walker.random.choice((1, 1, 2, 3)))]
+    writes = [walker.write(walker.leader) for _ in range(walker.random.choice((1, 1, 2, 3)))]
     yield from walker.finish(writes, interruption.is_due)
 
 
@@ -43,10 +48,9 @@ def _election(walker: Walker, interruption: Interruption) -> Steps:
         yield from walker.isolate(random.choice(voters))
         yield from walker.write_until(bool, 1)
         yield from walker.sleep(walker.election_time)
-    yield from walker.heal()
-    departure = random.choice(("partition", "partition", "partition", *walker.stop_families))
+    walker.heal()
+    departure = random.choice(("partition", "partition", "partition", *interruption.spare_stops))
     yield from walker.inject(family=departure, on=leader, shape="isolate" if departure == "partition" else "")
-    yield from walker.sleep(BACKLOG_DRAIN_NS)
     yield from interruption.arm(random.choice(walker.members), voters, packets=8)
     if not interruption.victim:
         yield from walker.sleep(walker.election_limit, interruption.is_due)
@@ -63,6 +67,10 @@ def _admin(walker: Walker, interruption: Interruption) -> Steps:
 
 def _compaction(walker: Walker, interruption: Interruption) -> Steps:
     """Write until a server makes a rare file call. File calls count from there on."""
+    if not walker.may_compact:
+        yield from _write(walker, interruption)
+        interruption.is_armed = False
+        return
     compacting = walker.file_calls.compacting
     compacting.clear()
     yield from interruption.arm(walker.leader, compacting, packets=0, file_calls=12)
@@ -76,7 +84,7 @@ def _compaction(walker: Walker, interruption: Interruption) -> Steps:
 def _catch_up(walker: Walker, interruption: Interruption) -> Steps:
     """A follower misses some writes, often so many that it needs a snapshot, and then returns."""
     random, leader = walker.random, walker.leader
-    yield from walker.heal()
+    walker.heal()
     lagging = random.choice(walker.others(leader))
     if "kill" in walker.stop_families and random.random() < 2 / 3:  # A partition would only delay its messages.
         yield from walker.inject(family="kill", on=lagging)
@@ -86,7 +94,7 @@ def _catch_up(walker: Walker, interruption: Interruption) -> Steps:
     if random.random() < 0.6:
         yield from walker.write_to_compact(lambda: leader in walker.file_calls.compacting)
     yield from walker.write_until(bool, 2)
-    yield from walker.heal()
+    walker.heal()
     if random.random() < 0.7:  # Skip its start.
         yield from walker.await_packets(1, walker.election_time, (leader, lagging))
     yield from interruption.arm(lagging, (leader, lagging), file_calls=12)
@@ -94,18 +102,19 @@ def _catch_up(walker: Walker, interruption: Interruption) -> Steps:
 
 
 def _restart(walker: Walker, interruption: Interruption) -> Steps:
-    yield from walker.heal()
+    walker.heal()
     server = walker.random.choice(walker.members)
-    yield from walker.heal([(yield from walker.inject(family="kill", on=server))])
+    yield from walker.inject(family="kill", on=server)
+    walker.heal()
     yield from interruption.arm(server, (server, walker.leader), file_calls=6)
     if not interruption.victim:
         yield from walker.sleep(8 * walker.brief_time, interruption.is_due)
 
 
 ACTIVITIES: Final = {
-    "write": Activity(_write),
-    "election": Activity(_election, "partition", servers=3, needs_failover=True),
-    ADMIN: Activity(_admin, "admin"),
+    "write": Activity(_write, share=2),
+    "election": Activity(_election, "partition", servers=3, share=2, needs_failover=True),
+    ADMIN: Activity(_admin, "admin", share=3),
     COMPACTION: Activity(_compaction, needs_files=True),
     "catch-up": Activity(_catch_up, "partition", servers=2),
     "restart": Activity(_restart, "kill"),

@@ -8,8 +8,6 @@ Half of the faults outlast their step, so that they also meet the next activity 
 
 from typing import Final
 
-from msgspec.structs import replace
-
 from splitbrain.nemesis.walk_steps import CombinedStep
 from splitbrain.support.units import MILLISECOND
 
@@ -32,8 +30,10 @@ class CombinedWalker(Walker):
             self._begin_step(step.seed)
             if random.random() < 0.5:
                 yield from self.repair()
-            if random.random() < 0.4:  # Let timers expire.
+            if random.random() < 0.25:  # Let timers expire.
                 yield from self.sleep(self.election_time)
+            if FAULTS_AND_CONTROLS[step.fault].stops_server:
+                yield from self.start_all()
             if not (yield from self.restore_service()):
                 return
             yield from self.sleep(random.randrange(MAX_PHASE_SHIFT_NS))
@@ -41,17 +41,17 @@ class CombinedWalker(Walker):
 
     def _perform(self, step: CombinedStep) -> Steps:
         random, old_leader, earlier_faults = self.random, self.leader, [*self.faults]
-        interruption = Interruption(self, FAULTS_AND_CONTROLS[step.fault])
+        interruption = Interruption(self, step.fault, step.also)
         yield from ACTIVITIES[step.activity].run(self, interruption)
         has_met = interruption.is_armed and (interruption.victim or interruption.is_due())
         yield from interruption.strike()
         if has_met:
-            self.records[-1] = replace(self.records[-1], unit=interruption.unit)
+            self.records[-1].units.update(interruption.units)
 
         if random.random() < 0.7:
-            yield from self.heal(earlier_faults)
+            self.heal(earlier_faults)
         for send in random.choice(REQUESTS_AT_VICTIM):
             send(self, random.choice((interruption.victim, old_leader)))
             yield from self.sleep(self.requests.latency)
         yield from SEQUELS[step.sequel].run(self, interruption.victim)
-        yield from self.heal(earlier_faults)
+        self.heal(earlier_faults)

@@ -1,26 +1,31 @@
-"""Starts the fault of a combined step: before its activity, or at the activity's k-th packet or file call."""
+"""Starts the faults of a combined step: before its activity, or at the activity's k-th packet or file call."""
 
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 
 from splitbrain.nemesis.fault import Fault, Trigger
 from splitbrain.nemesis.search_tuning import INSTANT_NS
 
 from ..controllers.stepped import Steps
-from .faults import StepFault
+from .faults import FAULTS_AND_CONTROLS
 from .walker import Walker
 
 
 class Interruption:
     """An activity calls `arm`, provokes the servers, and waits until `is_due`. The controller then calls `strike`."""
 
-    def __init__(self, walker: Walker, fault: StepFault) -> None:
+    def __init__(self, walker: Walker, name: str, also: Sequence[str]) -> None:
+        fault = FAULTS_AND_CONTROLS[name]
         self.victim = ""
-        self.unit: int | None = None
-        """The id of the fault, once it has begun."""
+        self.units: dict[str, int] = {}
+        """The id of each fault that has begun."""
         self.is_armed = False
         """Whether the activity has taken place. It may reset this, if it learns that it has not."""
+        self.spare_stops = [] if fault.stops_server else walker.stop_families
+        """The kills and pauses that the activity may use without exhausting the fault model."""
         self._walker = walker
+        self._name = name
         self._fault = fault
+        self._waiting = [name, *also]
         self._subject = walker.leader
         self._counts_packets = self._is_at_file_call = False
 
@@ -32,6 +37,9 @@ class Interruption:
         walker, random = self._walker, self._walker.random
         self.is_armed = True
         self._subject = subject
+        for name in [name for name in self._waiting[1:] if FAULTS_AND_CONTROLS[name].choose_victim]:
+            self._waiting.remove(name)
+            yield from self._inject(name, "")
         weights = {
             "before": 1.5,
             "packet": 3 if packets and len(walker.members) > 1 else 0,
@@ -53,35 +61,37 @@ class Interruption:
         return self._is_at_file_call
 
     def strike(self) -> Steps:
-        """Start the fault now, unless it has begun."""
+        """Start the faults that have not begun."""
         walker = self._walker
         walker.file_calls.cancel()
-        if self.victim:
-            return
-        if self._fault.choose_victim:
-            client = yield from self._fault.choose_victim(walker)
-            self.victim = walker.leader
-            if client:
-                self.unit = yield from walker.inject(**self._fault.fields(walker, client))
-            return
         has_packet = self._counts_packets and walker.packets.packets
-        self.victim = self._choose_victim(walker.random.choice(walker.packets.packets[-1]) if has_packet else "")
-        yield from walker.sleep(INSTANT_NS)
-        self.unit = yield from walker.inject(**self._fault.fields(walker, self.victim))
+        involved = walker.random.choice(walker.packets.packets[-1]) if has_packet else ""
+        self.victim = self.victim or self._choose_victim(involved)
+        while self._waiting:
+            name = self._waiting.pop(0)
+            yield from self._inject(name, self.victim if name == self._name else self._choose_victim(involved))
+
+    def _inject(self, name: str, victim: str) -> Steps:
+        walker, fault = self._walker, FAULTS_AND_CONTROLS[name]
+        if fault.choose_victim:
+            victim = yield from fault.choose_victim(walker)
+        if victim:
+            yield from walker.sleep(INSTANT_NS)  # A shrunk run has the fault at a fixed time, not at a packet's.
+            self.units[name] = yield from walker.inject(**fault.fields(walker, victim))
 
     def _at_file_call(self, server: str, trigger: Trigger) -> Fault:
         self._is_at_file_call = True
+        self._waiting.remove(self._name)
         self.victim = server if self._fault.damages_files else self._choose_victim(server)
         fault = self._walker.new_fault(trigger, **self._fault.fields(self._walker, self.victim))
-        self.unit = fault.unit
+        self.units[self._name] = fault.unit
         return fault
 
     def _choose_victim(self, involved: str) -> str:
         random = self._walker.random
         candidates = (involved or self._subject, self._subject, random.choice(self._walker.members))
-        return random.choices(candidates, (2, 2, 1))[0]
+        return random.choices(candidates, (2, 3, 1))[0]
 
     def _early(self, most: int) -> int:
-        """Draw a number up to `most`. Low ones are likelier, because an activity may be shorter than expected."""
-        random = self._walker.random
-        return min(random.randint(1, most), random.randint(1, most + 2))
+        """Draw a number up to `most`. It is log-uniform, because an activity may be shorter than expected."""
+        return int((most + 1) ** self._walker.random.random())

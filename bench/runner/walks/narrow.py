@@ -12,7 +12,7 @@ from splitbrain.nemesis.walk_steps import NarrowStep
 from ..controllers.stepped import Steps
 from .walker import Walker
 
-READS: Final = 0.3
+READS: Final = 0.4
 ANY_SERVER: Final = 0.25
 """The share of requests for a random server. The others go to the last known leader, even if it is cut off."""
 MAX_IDLE_STEPS: Final = 6
@@ -28,8 +28,8 @@ class NarrowWalker(Walker):
             self._begin_step(step.seed)
             self._actor = self._actor or self.leader
             yield from self._inject_faults(step)
-            for number in range(step.requests):
-                self._send_request(is_patient=number == 0)
+            for _ in range(step.requests):
+                self._send_request()
             began_at = self._now
             yield from self._await_ending(step)
             idle_steps = idle_steps + 1 if self._now - began_at >= self.election_limit else 0
@@ -42,9 +42,8 @@ class NarrowWalker(Walker):
             yield from self._cut_around_bridge(races=step.races)
         else:
             minority = self._minority(step)
-            yield from self.heal()
-            for server in minority:
-                yield from self.isolate(server)
+            self.heal()
+            yield from self.isolate(",".join(minority))
         if step.restart != "nobody":
             survivor = self.random.choice([name for name in old_majority if name in self.present] or self.members)
             servers = {"actor": self._actor, "survivor": survivor, "all": ",".join(self.members)}
@@ -61,7 +60,7 @@ class NarrowWalker(Walker):
 
     def _cut_around_bridge(self, *, races: bool) -> Steps:
         """In a race, the leader is the bridge and restarts, so that both sides have equal logs and want its vote."""
-        yield from self.heal()
+        self.heal()
         if races:
             yield from self.serve(self.election_limit)
             yield from self.sleep(self.election_time // 2)
@@ -74,13 +73,12 @@ class NarrowWalker(Walker):
         if races and "kill" in self.stop_families:
             yield from self.restart(bridge)
 
-    def _send_request(self, *, is_patient: bool = False) -> None:
-        """A patient client waits for several elections, because a late response may be the only sign of damage."""
+    def _send_request(self) -> None:
         server = self.random.choice(self.members) if self.random.random() < ANY_SERVER else self.leader
         if self.random.random() < READS:
             self.read(server)
         else:
-            self.write(server, self.election_limit if is_patient else 0)
+            self.write(server)
 
     def _await_ending(self, step: NarrowStep) -> Steps:
         is_electing = self.leader not in self.present or step.change == "bridge"
@@ -94,13 +92,16 @@ class NarrowWalker(Walker):
             yield from self._await_election()
         elif (yield from self.serve(self.election_limit, stops_at_commit=step.ending == "response")):
             self._actor = self.leader
-            yield from self._send_operations(step)
+            if step.ending != "response":
+                yield from self.read_elsewhere()
+                yield from self._send_operations(step)
 
     def _await_election(self) -> Steps:
         if not (yield from self.await_packets(1, self.election_limit, ending="broadcast")):
             return
-        _, self.leader = self.packets.packets[-1]
-        self._actor = self.leader
+        _, receiver = self.packets.packets[-1]
+        is_forwarded = self.packets.has_responded and self.leader in self.present
+        self._actor = self.leader = self.leader if is_forwarded else receiver
 
     def _send_operations(self, step: NarrowStep) -> Steps:
         compacting = self.file_calls.compacting
@@ -109,5 +110,3 @@ class NarrowWalker(Walker):
             yield from self.write_until(lambda: step.ending == "rare" and compacting, step.operations)
         if step.ending == "rare" and compacting:
             self._actor = next((name for name in compacting if name in self.members), self.leader)
-        elif step.operations:
-            yield from self.finish([self.read(self.leader)])

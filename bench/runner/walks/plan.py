@@ -1,6 +1,6 @@
 """Validates, runs and describes a plan with a narrow or a combined walk."""
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from itertools import cycle, islice
 
 from splitbrain.errors import UsageError
@@ -34,9 +34,9 @@ class WalkPlan(PlanKind):
         if not prepared.kind.is_deterministic:
             raise UsageError("a walk requires simulated mode: use --mode simulated")
         for step in plan.combined:
-            for field, table in (("activity", ACTIVITIES), ("fault", FAULTS_AND_CONTROLS), ("sequel", SEQUELS)):
-                if (name := getattr(step, field)) not in table:
-                    raise UsageError(f"CombinedStep: {field} is {name!r}: choose from {', '.join(table)}")
+            _require_names("activity", [step.activity], ACTIVITIES)
+            _require_names("fault", step.faults, FAULTS_AND_CONTROLS)
+            _require_names("sequel", [step.sequel], SEQUELS)
             if ACTIVITIES[step.activity].family == "admin" and not prepared.system.fault_model.admin:
                 raise UsageError("CombinedStep: the system has no administrative operations: declare `admin=`")
         group = plan.steps[0].group
@@ -62,3 +62,9 @@ class WalkPlan(PlanKind):
 
     def relative_length(self, plan: Plan, original: Plan, effects: Sequence[Effect]) -> float:
         return len(plan.steps) / max(1, len(original.steps))
+
+
+def _require_names(noun: str, names: Sequence[str], table: Collection[str]) -> None:
+    for name in names:
+        if name not in table:
+            raise UsageError(f"CombinedStep: unknown {noun} {name!r}: choose from {', '.join(table)}")

@@ -29,6 +29,11 @@ class WalkRequests(ChurnRequests):
         self._write_count = 0
 
     @property
+    def latency(self) -> int:
+        """The least recent time of the slowest kind of operation. Many others have waited for an election."""
+        return max(map(min, self._latencies.values()), default=0)
+
+    @property
     def recent_keys(self) -> Sequence[Value]:
         return [key for key in self.pending_reads.written if key in self._keys][-RECENT_KEYS:]
 
@@ -43,6 +48,9 @@ class WalkRequests(ChurnRequests):
             if next_key in self.pending_reads.written:
                 self.read_key(server, next_key, timeout)
         return request
+
+    def idle_clients(self, contact: str) -> int:
+        return self.idle_contacts.count(contact) - sum(request.server == contact for request in self._waiting)
 
     def client_of(self, request: TargetedRequest) -> str:
         """The client that has sent a request and is still waiting for the response, or ""."""

@@ -31,14 +31,14 @@ def _promote(walker: Walker, victim: str) -> Steps:
     """Restart the victim, so that it depends on its files, and remove the other leaders until it serves the reads."""
     if (yield from walker.serve(walker.election_time)):
         yield from walker.read_elsewhere()
-    yield from walker.heal()
+    walker.heal()
     yield from walker.restart(victim)
     yield from walker.sleep(2 * walker.brief_time)
     if walker.random.random() < 0.5:  # Let it append to its files.
         yield from walker.sleep(3 * walker.brief_time)
         yield from walker.serve(walker.election_limit)
     for _ in walker.members:
-        yield from walker.heal()
+        walker.heal()
         if walker.leader != victim and walker.has_failovers:
             yield from walker.isolate(walker.leader)
         if not (yield from walker.serve(walker.election_limit)) or walker.leader == victim or not walker.has_failovers:

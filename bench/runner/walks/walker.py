@@ -9,11 +9,10 @@ Methods that wait are coroutines (controllers/stepped.py): read `yield from` as 
 from abc import abstractmethod
 from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
 from random import Random
-from statistics import median_low
 from typing import Any, Final, TypeAlias
 
 from splitbrain.nemesis import search_tuning
-from splitbrain.nemesis.cluster.leader_inference import likely_leader
+from splitbrain.nemesis.cluster.leader_inference import is_leader, likely_leader
 from splitbrain.nemesis.family import FILE_ERRORS, KILLS, STOPS
 from splitbrain.nemesis.fault import Fault, Trigger, Unit
 from splitbrain.nemesis.injection.file_call_count import FileCallCount
@@ -38,11 +37,10 @@ Attempt: TypeAlias = Generator[Until, None, bool]
 """A coroutine that returns whether clients were served."""
 Condition: TypeAlias = Callable[[], object]
 
-SEPARATING_SHAPES: Final = ("isolate", "deaf", "mute")
-"""The partitions whose targets cannot take part in a majority."""
 ASSUMED_ELECTION_NS: Final = 700 * MILLISECOND
 """The usual length of a failover, until the walk has seen one."""
 PROBES_PER_ELECTION: Final = 5
+POLL_NS: Final = 25 * MILLISECOND
 MAX_WRITES: Final = 40
 """The most writes with which a step tries to cause a compaction. A low knob needs fewer."""
 
@@ -71,11 +69,13 @@ class Walker(SteppedController):
         self.faults: dict[int, tuple[str, ...]] = {}
         """The active faults by id, each with the servers that it keeps out of the majority."""
         self.records: list[StepRecord] = []
+        self.may_compact = model.traced
+        """False once many writes have not caused a compaction."""
         self._plan = plan
-        self._may_compact = model.traced
         self._elections: list[int] = []  # how long each failover took
         self._last_writer = self.leader
         self._leader_left_at = 0
+        self._stops: list[int] = []  # the ids of kills and pauses
         self._degraded: set[str] = set()  # the servers that have had disk errors since they were last killed
 
     @property
@@ -84,11 +84,13 @@ class Walker(SteppedController):
 
     def began(self, unit: Unit, now: int) -> bool:
         fault = unit.fault
-        separates = fault.family in STOPS or fault.shape in SEPARATING_SHAPES
-        if fault.unit in self.faults and separates:
-            self.faults[fault.unit] = unit.chosen
-        if separates and self._last_writer in unit.chosen:
+        absent = unit.nodes if fault.family in STOPS else self._cut_off_by(unit)
+        if fault.unit in self.faults:
+            self.faults[fault.unit] = absent
+        if self._last_writer in absent:
             self._leader_left_at = now
+        if fault.family in STOPS:
+            self._stops.append(fault.unit)
         if fault.family in FILE_ERRORS:
             self._degraded.update(unit.nodes)
         elif fault.family in KILLS:
@@ -107,7 +109,7 @@ class Walker(SteppedController):
         # Look for damage from the last step: first in the remaining majority, then at every server.
         if (yield from self.restore_service()):
             yield from self.read_keys(self.leader)
-            yield from self.heal()
+            self.heal()
             yield from self.sleep(self.election_time)
             yield from self.read_elsewhere()
 
@@ -127,6 +129,11 @@ class Walker(SteppedController):
         absent = {name for names in self.faults.values() for name in names}
         return [name for name in self.members if name not in absent] or self.members
 
+    @property
+    def has_majority(self) -> bool:
+        absent = {name for names in self.faults.values() for name in names}
+        return len(absent.intersection(self.members)) < len(self.members) / 2
+
     def others(self, server: str) -> list[str]:
         return [name for name in self.members if name != server]
 
@@ -134,10 +141,19 @@ class Walker(SteppedController):
         state = self.packets.servers[server]
         return state.up and not state.blocked
 
+    def _is_serving(self, server: str) -> bool:
+        return self.is_running(server) and not self.packets.servers[server].start_attempts
+
     def contact_for(self, server: str) -> str:
         """Return the server itself if it has clients. Otherwise return one that has, such as a gateway."""
         contacts = self.requests.contacts
         return server if server in contacts else self.random.choice([*filter(self.is_running, contacts)] or contacts)
+
+    def _cut_off_by(self, partition: Unit) -> tuple[str, ...]:
+        """Return the members that cannot exchange messages with a majority."""
+        cut = {frozenset(link) for link in partition.grudge}
+        reach = {name: sum({name, other} not in cut for other in self.members) for name in self.members}
+        return tuple(name for name, count in reach.items() if count <= len(self.members) / 2)
 
     # Times
 
@@ -152,8 +168,9 @@ class Walker(SteppedController):
 
     @property
     def election_time(self) -> int:
-        """The usual length of a failover."""
-        return median_low(self._elections or [ASSUMED_ELECTION_NS])
+        """The length of a failover that needs a timeout. It is the upper quartile, because a handover needs none."""
+        lengths = sorted(self._elections) or [ASSUMED_ELECTION_NS]
+        return lengths[len(lengths) * 3 // 4]
 
     @property
     def election_limit(self) -> int:
@@ -177,10 +194,11 @@ class Walker(SteppedController):
 
     # Faults
 
-    def new_fault(self, at: int | Trigger, *, lasts: int = UNTIL_UNDONE, **fields: Any) -> Fault:
-        """Make a fault that is about to begin. By default, it lasts until `heal`."""
+    def new_fault(self, at: int | Trigger, *, lasts: int = UNTIL_UNDONE, heals: bool = True, **fields: Any) -> Fault:
+        """Make a fault that is about to begin. If it `heals`, it ends at the next `heal`, or else after `lasts`."""
         fault = Fault(unit=next(self._unit_ids), at=at, lasts=lasts, **fields)
-        self.faults[fault.unit] = ()
+        if heals:
+            self.faults[fault.unit] = ()
         return fault
 
     def inject(self, **fields: Any) -> Generator[Until, None, int]:
@@ -198,28 +216,40 @@ class Walker(SteppedController):
         delay = search_tuning.instant_delay(family)
         yield from self.inject(family=family, on=servers, delay=delay, lasts=QUICK_RESTART_NS)
 
-    def heal(self, units: Iterable[int] | None = None) -> Steps:
-        """End these faults, or all."""
+    def heal(self, units: Iterable[int] | None = None) -> None:
+        """End these faults, or all. No packet passes before a fault that is injected next."""
         for unit in [*(self.faults if units is None else units)]:
             if self.faults.pop(unit, None) is not None:
                 self._outbox.append(Undo(unit))
-        yield from self.sleep(INSTANT_NS)
 
     def repair(self) -> Steps:
         """End all faults, and restart a server that may refuse requests because of its disk errors."""
-        yield from self.heal()
+        self.heal()
+        yield from self._restart_degraded()
+
+    def _restart_degraded(self) -> Steps:
         for server in sorted(self._degraded):
             yield from self.restart(server)
         self._degraded.clear()
 
+    def start_all(self) -> Steps:
+        """Wait until no server counts as down, because the fault model may allow only one."""
+        self.heal(self._stops)
+        yield from self._restart_degraded()
+        deadline = self._now + self.election_limit
+        while self._now < deadline and not all(map(self._is_serving, self.members)):
+            yield from self.sleep(POLL_NS)  # A server that becomes ready does not wake the runner.
+
     # Requests
 
     def write(self, server: str, timeout: int = 0) -> TargetedRequest:
-        return self.requests.write(self.contact_for(server), timeout or self.brief_time)
+        contact = self.contact_for(server)
+        return self.requests.write(contact, timeout or self._timeout_at(contact))
 
     def read(self, server: str) -> TargetedRequest:
         """Read the key of the last acknowledged write."""
-        return self.requests.read(self.contact_for(server), self.brief_time)
+        contact = self.contact_for(server)
+        return self.requests.read(contact, self._timeout_at(contact))
 
     def finish(self, requests: Sequence[TargetedRequest], until: Condition = bool) -> Attempt:
         """Wait briefly for the requests, and return whether any has succeeded."""
@@ -237,11 +267,11 @@ class Walker(SteppedController):
 
     def write_to_compact(self, has_compacted: Condition) -> Steps:
         """Write until a server compacts its files. If many writes are not enough, do not try again in this run."""
-        if not self._may_compact:
+        if not self.may_compact:
             return
         acknowledged = self.requests.success_count
         yield from self.write_until(has_compacted, MAX_WRITES)
-        self._may_compact = bool(has_compacted()) or self.requests.success_count - acknowledged < MAX_WRITES
+        self.may_compact = bool(has_compacted()) or self.requests.success_count - acknowledged < MAX_WRITES
 
     def read_keys(self, server: str) -> Steps:
         for key in self.requests.recent_keys:
@@ -256,7 +286,7 @@ class Walker(SteppedController):
     def serve(self, timeout: int, *, stops_at_commit: bool = False) -> Attempt:
         """Wait until a new write is acknowledged, or with `stops_at_commit` only until its response is sent.
 
-        Requests cost CPU time, so they are rare during an election. But a server that seems to have won gets one at
+        Requests cost CPU time, so there are none while the servers are silent. But a server that seems to have won gets one at
         once, because a deposed leader is dangerous only for a short time.
         """
         started_at = self._now
@@ -265,29 +295,53 @@ class Walker(SteppedController):
         def is_served() -> bool:
             return any(write.has_succeeded for write in writes)
 
-        is_due = self.leader in self.present or len(self.present) == 1
+        def probe(*, reads: bool = False) -> None:
+            if not any(write.server == self.leader and not write.is_over for write in writes):
+                if reads:  # A new leader may not know yet what its predecessor has committed.
+                    self.read(self.leader)
+                writes.append(self.write(self.leader))
+
+        self.packets.broadcaster = ""
+        if self.leader in self.present:
+            probe()
         while not is_served() and self._now < started_at + timeout:
-            self.leader = self.leader if is_due else self.random.choice(self.present)
-            if sum(not write.is_over and write.server == self.leader for write in writes) < 2:
-                writes.append(self.write(self.leader, self.election_time // 2 + self.brief_time))
-            gap = max(self.election_time // PROBES_PER_ELECTION, (self._now - started_at) // PROBES_PER_ELECTION)
-            is_due = yield from self.await_packets(1, gap, ending="broadcast", until=is_served)
-            if is_due:
-                _, self.leader = self.packets.packets[-1]
-                if stops_at_commit and self.packets.has_responded:
-                    break
-                yield from self.finish(writes[-1:], is_served)
+            waited = self._now - started_at
+            gap = max(self.election_time, waited) // PROBES_PER_ELECTION
+            has_broadcast = yield from self.await_packets(1, gap, ending="broadcast", until=is_served)
+            if is_served() or (has_broadcast and stops_at_commit and self.packets.has_responded):
+                break
+            self.leader = self._likely_leader()
+            if self.packets.first_speaker or waited > self.election_time or len(self.present) == 1:
+                probe(reads=has_broadcast)
         self.requests.drop_unsent()
-        if is_served():
-            self._record_leader(likely_leader(self.packets.servers, self.present, self.leader))
-        return is_served() or self._now < started_at + timeout
+        if not is_served() and self._now >= started_at + timeout:
+            self._leader_left_at = 0
+            return False
+        self._record_leader(self._likely_leader(is_served=True))
+        return True
 
     def restore_service(self) -> Attempt:
         """Wait until clients are served. If the active faults prevent that, end them."""
+        while self.faults and not self.has_majority:
+            yield from self.sleep(self.random.choice((self.brief_time, self.election_time)))
+            self.heal([self.random.choice([unit for unit, absent in self.faults.items() if absent] or [-1])])
         if (self.faults or self._degraded) and (yield from self.serve(self.election_limit)):
             return True
         yield from self.repair()
         return (yield from self.serve(self._max_wait))
+
+    def _timeout_at(self, contact: str) -> int:
+        """Wait for several elections, because a late response may be the only sign of damage. Keep one client free."""
+        return self.election_limit if self.requests.idle_clients(contact) > 1 else self.brief_time
+
+    def _likely_leader(self, *, is_served: bool = False) -> str:
+        """Traffic is the best evidence, because a polled role may be outdated, and a follower may forward writes."""
+        present, responder = self.present, self.packets.responder
+        if is_served and responder in present and is_leader(self.packets.servers[responder]):
+            return responder
+        if self.packets.broadcaster in present:
+            return self.packets.broadcaster
+        return likely_leader(self.packets.servers, present, self.packets.first_speaker or self.leader)
 
     def _record_leader(self, leader: str) -> None:
         if leader != self._last_writer and self._leader_left_at:

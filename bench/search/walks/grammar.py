@@ -2,6 +2,8 @@
 
 from collections import Counter
 from dataclasses import dataclass
+from itertools import product
+from typing import Final
 
 from splitbrain.nemesis.family import FAMILIES
 from splitbrain.nemesis.selection import is_swarm, tolerates
@@ -16,7 +18,7 @@ from ...runner.walks.sequels import SEQUELS
 from ..churn.planning import is_store, supports_churn
 from ..crash_points.planning import leaves_faults_open
 
-SEARCH_ONLY_FAMILIES = ("files.errors", "clock.jump")
+SEARCH_ONLY_FAMILIES: Final = ("files.errors", "clock.jump")
 """The fault types that a walk adds to the default faults, although random faults may lack them."""
 
 
@@ -41,6 +43,12 @@ def supports_walks(test: Test) -> bool:
     groups = system.database.groups.values() if system.database else ()
     has_clients = not groups or any(group.clients for group in groups)
     return system.database is not None and has_clients and not clients_choose_server(system)
+
+
+def pairs_of(test: Test) -> tuple[tuple[str, str], ...]:
+    """Return the activities and faults that any group can combine, in the order of their tables."""
+    possible = {pair for grammar in grammars_of(test) for pair in product(grammar.activities, grammar.faults)}
+    return tuple(pair for pair in product(ACTIVITIES, FAULTS) if pair in possible)
 
 
 def grammars_of(test: Test) -> list[Grammar]:

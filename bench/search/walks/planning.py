@@ -18,6 +18,7 @@ from ...definition.test import Test
 from ...dense import themes
 from ...dense.planning import steps_of_style
 from ...runner.preparation import selected_families
+from ...runner.walks.activities import ACTIVITIES
 from ...runner.walks.faults import FAULTS
 from ...runner.walks.sequels import SEQUELS
 from ..churn.planning import churn_groups
@@ -46,7 +47,7 @@ def with_narrow_walk(test: Test, theme: ThemeName) -> Test:
     group, _ = random.choice(churn_groups(test))
     families = selected_families(test)
     steps = []
-    for _ in range(search_tuning.NARROW_STYLES):
+    for _ in range(min(THEMES[theme].styles, search_tuning.NARROW_STYLES)):
         loses_power = "power" in families and random.random() < search_tuning.POWER_FAILURES
         for step in steps_of_style(THEMES[theme], group, families, random):
             fields = {name: value for name, value in asdict(step).items() if name in NarrowStep.__struct_fields__}
@@ -59,24 +60,22 @@ def with_narrow_walk(test: Test, theme: ThemeName) -> Test:
 def _combined_steps(
     grammar: Grammar, faults: Sequence[str], counts: Counter[str], random: Random
 ) -> Iterator[CombinedStep]:
-    """A walk has only a few activities and faults, because a bug often needs the same kind of step twice."""
+    """Each step has one of the rarest pairs. A mild fault often accompanies it, and so is rarely the main one."""
 
-    def count(pair: tuple[str, str]) -> int:
-        return counts[pair_name(*pair)]
+    def progress(activity: str, fault: str) -> float:
+        return (counts[pair_name(activity, fault)] + 1) / ACTIVITIES[activity].share + FAULTS[fault].is_mild
 
-    def few(choices: Sequence[str], required: str) -> list[str]:
-        further = random.sample(choices, min(len(choices), random.choice(search_tuning.FURTHER_CHOICES)))
-        return [*dict.fromkeys((required, *further))]
-
-    all_pairs = [*product(grammar.activities, faults)]
-    random.shuffle(all_pairs)
-    rarest_activity, rarest_fault = min(all_pairs, key=count)
-    pairs = [*product(few(grammar.activities, rarest_activity), few(faults, rarest_fault))]
+    pairs = [*product(grammar.activities, faults)]
+    mild_faults = [name for name in faults if FAULTS[name].is_mild and random.random() < search_tuning.MILD_WALKS]
     for _ in range(search_tuning.COMBINED_STEPS):
-        activity, fault = min(random.choices(pairs, k=2), key=count)
-        counts[pair_name(activity, fault)] += 1
+        random.shuffle(pairs)
+        activity, fault = min(pairs, key=lambda pair: progress(*pair))
+        also = tuple(name for name in mild_faults if name != fault and random.random() < search_tuning.MILD_STEPS)
+        if also and random.random() < search_tuning.ONLY_MILD_STEPS:
+            fault, also = also[0], also[1:]
+        counts.update(pair_name(activity, name) for name in (fault, *also))
         weights = {
             name: SEQUELS[name].weight_after_damage if FAULTS[fault].damages_files else SEQUELS[name].weight
             for name in grammar.sequels
         }
-        yield CombinedStep(activity, fault, weighted(weights, random), random.getrandbits(32), grammar.group)
+        yield CombinedStep(activity, fault, weighted(weights, random), random.getrandbits(32), grammar.group, also)

@@ -38,5 +38,8 @@ class WalkRun(ChurnRun):
 
 def _without_jumps(test: Test) -> Test:
     assert test.plan is not None
-    steps = tuple(replace(step, fault=NO_JUMP) if step.fault == CLOCK_JUMP else step for step in test.plan.combined)
-    return replace(test, plan=replace(test.plan, combined=steps))
+    steps = []
+    for step in test.plan.combined:
+        fault, *also = (NO_JUMP if name == CLOCK_JUMP else name for name in step.faults)
+        steps.append(replace(step, fault=fault, also=tuple(also)))
+    return replace(test, plan=replace(test.plan, combined=tuple(steps)))
