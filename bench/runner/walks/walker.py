@@ -286,8 +286,8 @@ class Walker(SteppedController):
     def serve(self, timeout: int, *, stops_at_commit: bool = False) -> Attempt:
         """Wait until a new write is acknowledged, or with `stops_at_commit` only until its response is sent.
 
-        Requests cost CPU time, so there are none while the servers are silent. But a server that seems to have won gets one at
-        once, because a deposed leader is dangerous only for a short time.
+        Requests cost CPU time, so there are none while the servers are silent. But a server that seems to have won
+        gets one at once, because a deposed leader is dangerous only for a short time.
         """
         started_at = self._now
         writes: list[TargetedRequest] = []

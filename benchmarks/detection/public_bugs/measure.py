@@ -5,7 +5,7 @@
     PYTHONHASHSEED=0 python measure.py correct [SERVER...] [--runs 200]
     python measure.py schedules [SERVER...] [--bug NAME]...
 
-A server is a folder with Go sources, `store.py`, `bugs.toml`, and a fault schedule for each bug in `schedules/`.
+A server is a folder with Go sources, `NAME_store.py`, `bugs.toml`, and a schedule for each bug in `schedules/`.
 Release 0.12 does not retry requests, so it cannot expose a bug that requires a retry, even with its schedule.
 """
 
@@ -35,11 +35,15 @@ sys.path.append(str(Path(__file__).resolve().parents[2] / "databases"))
 from cpu_time import adopt_orphans, cpu_seconds
 
 HERE = Path(__file__).resolve().parent
-SERVERS = sorted(path.parent.name for path in HERE.glob("*/bugs.toml") if path.with_name("store.py").exists())
+SERVERS = sorted(path.parent.name for path in HERE.glob("*/bugs.toml"))
 NO_BUG = "none"
 SEEDS_PER_SEARCH = 100_000
 """The runs of a search have consecutive seeds, so searches must start far apart."""
 VERDICT = re.compile(r"^[A-Z]{5,}(?: [A-Z]+)*  .*", re.MULTILINE)
+
+
+def declaration_of(server: str) -> Path:
+    return HERE / server / f"{server}_store.py"
 
 
 def bugs_of(server: str) -> dict[str, dict]:
@@ -81,7 +85,7 @@ class Run(NamedTuple):
 
 def default_search(server: str, bug: str, seed: int) -> Iterator[Run]:
     """Yield the runs of an endless search, which starts without stored coverage."""
-    test = Test(str(HERE / server / "store.py"), options={"bug": bug}, mode="simulated", seed=seed * SEEDS_PER_SEARCH)
+    test = Test(str(declaration_of(server)), options={"bug": bug}, mode="simulated", seed=seed * SEEDS_PER_SEARCH)
     plan, began = CampaignPlan(tests=(Job(test=test),)), cpu_seconds()
     with TemporaryDirectory() as coverage:
         jobs = SearchJobs(plan.tests, Path(coverage))
@@ -124,7 +128,7 @@ class Outcome(NamedTuple):
 def run_schedule(server: str, bug: str, *, enabled: bool) -> Outcome:
     """Run a bug's fault schedule on a built server, with or without that bug."""
     folder = HERE / server
-    command = [sys.executable, "-m", "splitbrain", "run", folder / "store.py", "--no-shrink"]
+    command = [sys.executable, "-m", "splitbrain", "run", declaration_of(server), "--no-shrink"]
     command += ["-o", f"bug={bug if enabled else NO_BUG}", "--faults", folder / "schedules" / f"{bug}.json"]
     command += bugs_of(server)[bug]["flags"]
     with TemporaryDirectory() as directory:
