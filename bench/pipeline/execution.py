@@ -43,7 +43,7 @@ class Timing:
         first_final: The number of the first final request.
         first_final_write: The number of the first liveness probe after the final requests.
         chosen: The faults that a crash-point or churn run chose, or all faults of a run with thread suspension.
-        timeouts: The timeout of each operation that exceeded a timeout of its own.
+        timeouts: The timeout of each operation that has its own, if it exceeded that or the test's.
         undone_at: When the runner ended each fault, by unit.
         aimed_at: The servers that each fault targeted, by unit.
         pauses: The pause of each slow transaction, by operation.

@@ -80,7 +80,7 @@ class ClientPool:
         self.invoked_count = 0
         self.next_deadline = NEVER
         self.request_timeouts: dict[int, int] = {}
-        """By operation, the timeout of each request that sets its own and has had no response."""
+        """By operation, the timeout of each request that sets its own, and had no response within that of the test."""
         # Explicit requests come from a shrunk run, which needs all of them.
         stops_at_violation = test.heal_on_violation and not test.requests
         # The runner ends the fault phase once this checker sees a violation.
@@ -91,6 +91,7 @@ class ClientPool:
         """The timeout of each active `clients.timeout` fault, by unit id."""
         self._process_of_thread = list(range(test.clients))
         self._thread_count = test.clients
+        self._timeout = test.timeout
         self._workload_name = test.workload
         self._is_read = None if system.database is None else workload.changes_nothing
         self._journal = journal
@@ -141,7 +142,8 @@ class ClientPool:
     def respond(self, response: Completed, now: int) -> None:
         """Complete an open operation with its client's response."""
         op = self.open[response.operation].op
-        self.request_timeouts.pop(op.operation, None)
+        if now - op.time < self._timeout:
+            self.request_timeouts.pop(op.operation, None)
         error = None if response.error is None else encodable(response.error)
         outcome = response.outcome
         if outcome == "info" and self._is_read and self._is_read(op):  # "info" is an unknown outcome.

@@ -102,14 +102,14 @@ class WorkLedger:
             return handicap + weight * done_and_running / self._shares[kind]
 
         kinds: list[RunKind] = [kind for kind in self.kinds if kind not in self.avoided]
-        # Without churn, a store gets at least as many crash-point runs as random ones while new points remain.
+        # Without failovers, a store gets at least as many crash-point runs as random runs and walks while new points remain.
         takes_turns = (
             kinds[:2] == ["aimed", "drawn"]
-            and {"walk", "combined"}.isdisjoint(kinds)
+            and {"walk", "narrow"}.isdisjoint(kinds)
             and self._point_weight == 1
             and not self._is_exhausted
         )
-        if takes_turns and started_runs["aimed"] <= started_runs["drawn"]:
+        if takes_turns and started_runs["aimed"] <= started_runs["drawn"] + started_runs.get("combined", 0):
             # Tiny random-fault runs would use up the user's --seeds.
             return "aimed"
         return min(kinds, key=work) if kinds else "drawn"

@@ -1,6 +1,6 @@
 """The schedule of a search: which runs come first, and how the later ones divide the work.
 
-A search of external servers may end after ten runs, so it leaves nothing to chance: it makes each of its `first` runs
+A search of external servers may end after a dozen runs, so it leaves nothing to chance: it makes each of its `first` runs
 once. Then it samples. The strategy that is furthest behind its share runs next, and takes its variants in turn.
 
 Strategies have their stored names: `aimed` (crash points), `drawn` (random faults), `walk` (quorum churn), `dense`
@@ -44,6 +44,7 @@ RANDOM: Final = Variant("drawn")
 RANDOM_APPENDS: Final = Variant("drawn", appends=True)
 RANDOM_LOW_KNOBS: Final = Variant("drawn", knobs="low")
 HOT_KEY: Final = Variant("hot")
+BRIEF_LARGE_VALUES: Final = Variant("aimed", knobs="default", large_values=True, is_brief=True)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -89,15 +90,15 @@ STORES: Final = Rotation(
         Variant("stall"),  # If the servers have one thread, random faults replace it, and count as the run below.
         Variant("narrow", knobs="odd low", appends=True, theme="recoveries"),
         Variant("combined", knobs="odd low", appends=True),
-        Variant("combined", knobs="lowest", appends=True),
         Variant("narrow", knobs="default", appends=True, theme="competing leaders"),
-        Variant("combined", knobs="even low", appends=True),
-        Variant("aimed", knobs="low"),
+        Variant("combined", knobs="lowest", appends=True),
         HOT_KEY,
+        BRIEF_LARGE_VALUES,
+        Variant("drawn", knobs="default"),
+        Variant("aimed", knobs="low"),
+        Variant("combined", knobs="even low", appends=True),
         Variant("narrow", knobs="even low", appends=True, theme="recoveries"),
         Variant("combined", knobs="low"),
-        Variant("drawn", knobs="default"),
-        Variant("aimed", knobs="default", large_values=True, is_brief=True),
         Variant("narrow", appends=True, servers=5),
     ),
     later=(
@@ -109,9 +110,25 @@ STORES: Final = Rotation(
         RANDOM,
     ),
     # Most storage bugs show in the first few runs, but other bugs take hundreds of steps.
-    shares={"aimed": 1, "drawn": 1, "combined": 5, "narrow": 4, "stall": 1.5, "hot": 0.25},
+    shares={"aimed": 1, "drawn": 1, "combined": 4, "narrow": 3, "stall": 1.5, "hot": 0.25},
 )
-"""External stores."""
+"""External stores that fail over."""
+
+STORES_WITHOUT_FAILOVER: Final = Rotation(
+    first=(
+        Variant("aimed"),
+        Variant("stall"),
+        Variant("aimed", knobs="low"),
+        Variant("combined", knobs="lowest", appends=True),
+        Variant("drawn", knobs="default"),
+        HOT_KEY,
+        BRIEF_LARGE_VALUES,
+        Variant("aimed", appends=True),
+    ),
+    later=(Variant("aimed", large_values=True), Variant("combined", appends=True), RANDOM_APPENDS, RANDOM),
+    shares={"aimed": 1, "drawn": 1, "combined": 1, "stall": 1.5, "hot": 0.25},
+)
+"""Single servers and leaderless stores. Most of their bugs are at crash points."""
 
 STORES_WITHOUT_WALKS: Final = Rotation(
     first=(
@@ -123,7 +140,7 @@ STORES_WITHOUT_WALKS: Final = Rotation(
         Variant("drawn", knobs="default"),
         HOT_KEY,
         Variant("walk", knobs="even low", appends=True, diverges=True),
-        Variant("aimed", knobs="default", large_values=True, is_brief=True),
+        BRIEF_LARGE_VALUES,
         Variant("walk", knobs="odd low", appends=True, diverges=True),
         Variant("walk", knobs="even low", appends=True, triggers=True),
         Variant("walk", knobs="default", diverges=True),

@@ -28,7 +28,7 @@ from splitbrain.reports.metrics.search_cost import RunKind, SearchCost
 from ..definition.test import Test
 from ..runner.preparation import resolve
 from . import rotation, sizes
-from .churn.planning import is_store
+from .churn.planning import is_store, supports_churn
 from .cost_accounting import WorkLedger
 from .coverage_table import CoverageTable, SearchPosition
 from .crash_points.planning import is_traced
@@ -58,8 +58,10 @@ def rotation_of(test: Test) -> Rotation:
         schedule = rotation.LABS
     elif not is_store(test):
         schedule = rotation.APPLICATIONS
+    elif not supports_walks(test):
+        schedule = rotation.STORES_WITHOUT_WALKS
     else:
-        schedule = rotation.STORES if supports_walks(test) else rotation.STORES_WITHOUT_WALKS
+        schedule = rotation.STORES if supports_churn(test) else rotation.STORES_WITHOUT_FAILOVER
     if lab is None or test.faults != SWARM:
         return schedule
     return changed(schedule, shares={"drawn": 1, "walk": lab.churn_share, "stall": lab.suspension_share})

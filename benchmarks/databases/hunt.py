@@ -3,7 +3,7 @@
     python benchmarks/databases/hunt.py SYSTEM [--limit 60] [--seed 1] [--servers N] [--workload NAME]
         [-o NAME=VALUE]... [--binary PROGRAM=PATH]... [--faults NAMES]
 
-Servers are tested with crash-point injection and quorum churn, as in `splitbrain run --until-failure`. Random faults
+Servers are tested with crash-point injection and walks, as in `splitbrain run --until-failure`. Random faults
 are added for Compose files, and with `--faults`, because only they include faults such as `corruption`.
 
 The search continues after a failure, and stores each failed run. Its CPU time includes the servers, and the reruns that
@@ -31,14 +31,14 @@ from splitbrain.bench.campaign.execution.row import NOT_STARTED, ResultRow
 from splitbrain.bench.campaign.execution.search_jobs import SearchJobs
 from splitbrain.reports.metrics.crash_points import SiteCoverage
 
+STRATEGIES = ("aimed", "combined", "narrow", "walk")
+
 
 def search(test: Test, limit: float, runs: Path) -> Iterator[ResultRow]:
     plan, end = CampaignPlan(tests=(Job(test=test),)), cpu_seconds() + limit
     with TemporaryDirectory() as table:
         random_faults = test.system.endswith(".yaml") or test.faults != "swarm"
-        jobs = SearchJobs(
-            plan.tests, Path(table), only=("aimed", "walk", "drawn") if random_faults else ("aimed", "walk")
-        )
+        jobs = SearchJobs(plan.tests, Path(table), only=(*STRATEGIES, "drawn") if random_faults else STRATEGIES)
         for number in count():
             job = jobs.planned(plan.job(number))
             row = run_in_worker(replace(job, directory=str(runs / f"seed-{job.test.seed}")))

@@ -18,6 +18,7 @@ NAMES = [
     "Check",
     "Checker",
     "ClientNode",
+    "CombinedStep",
     "Command",
     "Completion",
     "Connection",
@@ -46,6 +47,7 @@ NAMES = [
     "Mix",
     "Model",
     "Monitor",
+    "NarrowStep",
     "NemesisEvent",
     "Node",
     "Operation",
@@ -103,6 +105,8 @@ NAMES = [
 
 
 LATER = {
+    "CombinedStep",
+    "NarrowStep",
     "Adapter",
     "Command",
     "CourseLab",

@@ -15,4 +15,9 @@ PLAIN = Lines(
 RETRYING = replace(PLAIN, retry=True)
 SERVER = f"{sys.executable} -S {{here}}/deduplicating_server.py {{address}} {{port}}"
 
-system = store(f"{SERVER} deduplicates closes", client=RETRYING, port=7000, servers=1, durable=False, failover=0)
+SETTINGS = {"port": 7000, "servers": 1, "durable": False, "failover": 0}
+
+system = store(f"{SERVER} deduplicates closes", client=RETRYING, **SETTINGS)
+plain = store(f"{SERVER} deduplicates", client=PLAIN, **SETTINGS)
+quiet = store(f"{SERVER} deduplicates", client=RETRYING, **SETTINGS)
+forgetful = store(f"{SERVER} repeats", client=RETRYING, **SETTINGS)

@@ -61,6 +61,7 @@ def forecast(
     plan: Callable[[int], Job],
     *,
     continues: bool,
+    horizon: int = HORIZON,
 ) -> Forecast:
     """`scheduler` is unused so far, `plan` plans a run with it, and `outcomes` are as in `Scheduler.outcomes`.
 
@@ -71,7 +72,7 @@ def forecast(
     turns: Counter[Variant] = Counter()
     has_tried_crash_points = False
     more = 0
-    for number in range(HORIZON):
+    for number in range(min(horizon, HORIZON)):
         variant = scheduler.variant_of(number)
         turns[variant] += 1
         # Servers are assumed to write files, until a crash-point run has shown whether they do.

@@ -35,7 +35,7 @@ from ...search.untested import never_tested
 from ...search.walks.grammar import pairs_of, supports_walks
 from ...search.workload_choice import open_workloads, workload_for
 from ...storage.file_names import SITES
-from .forecast import Forecast, Outlook, forecast
+from .forecast import HORIZON, Forecast, Outlook, forecast
 from .job import Job
 from .plan import CampaignPlan
 from .row import ResultRow
@@ -118,11 +118,12 @@ class SearchJobs:
         tables = {}
         for index, key in self._table_keys.items():
             last_run = (last - index) / self._test_count
-            reached = self._forecast(index).attempted if advances else None
+            finished_runs = len(self._schedulers[index].outcomes)
+            reached = self._forecast(index, finished_runs).attempted if advances else None
             tables[key] = self._schedulers[index].final_table(last_run, reached)
         write_tables(self._runs_dir, tables)
 
-    def _forecast(self, index: int) -> Forecast:
+    def _forecast(self, index: int, horizon: int = HORIZON) -> Forecast:
         scheduler = deepcopy(self._initial_schedulers[index])
         plan = CampaignPlan(tests=tuple(self._tests))
 
@@ -130,7 +131,7 @@ class SearchJobs:
             return self._planned(plan.job(run_number * self._test_count + index), scheduler)
 
         continues = self._runs_dir is not None and index in self._table_keys
-        return forecast(scheduler, self._schedulers[index].outcomes, planned, continues=continues)
+        return forecast(scheduler, self._schedulers[index].outcomes, planned, continues=continues, horizon=horizon)
 
     def _planned(self, job: Job, scheduler: Scheduler | None) -> Job:
         run_number, test_index = divmod(job.number, self._test_count)

@@ -56,7 +56,7 @@ class RunnerSummary:
     first_final_write: int | None = None
     """The operation index of the first liveness probe after the final requests."""
     timeouts: Mapping[int, int] = field(default_factory=dict)
-    """For each operation that exceeded a per-request timeout, that timeout."""
+    """The per-request timeout of each operation that exceeded it or the test's timeout."""
     changes: tuple[QuorumChange, ...] = ()
     """The changes that ended the quorum churn steps."""
     steps: tuple[StepRecord, ...] = ()  # those of a walk

@@ -3,7 +3,6 @@
 from collections.abc import Collection, Sequence
 
 from splitbrain.nemesis.fault import Fault, Trigger
-from splitbrain.nemesis.search_tuning import INSTANT_NS
 
 from ..controllers.stepped import Steps
 from .faults import FAULTS_AND_CONTROLS
@@ -76,7 +75,6 @@ class Interruption:
         if fault.choose_victim:
             victim = yield from fault.choose_victim(walker)
         if victim:
-            yield from walker.sleep(INSTANT_NS)  # A shrunk run has the fault at a fixed time, not at a packet's.
             self.units[name] = yield from walker.inject(**fault.fields(walker, victim))
 
     def _at_file_call(self, server: str, trigger: Trigger) -> Fault:

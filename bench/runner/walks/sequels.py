@@ -4,8 +4,6 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final
 
-from splitbrain.nemesis.search_tuning import INSTANT_NS
-
 from ..controllers.stepped import Steps
 from .walker import Walker
 
@@ -43,7 +41,6 @@ def _promote(walker: Walker, victim: str) -> Steps:
             yield from walker.isolate(walker.leader)
         if not (yield from walker.serve(walker.election_limit)) or walker.leader == victim or not walker.has_failovers:
             break
-    yield from walker.sleep(INSTANT_NS)
     yield from walker.read_keys(victim if victim in walker.present else walker.leader)
 
 

@@ -180,16 +180,22 @@ class Walker(SteppedController):
         return min(self._max_wait, max(search_tuning.MIN_ELECTION_NS // 2, 3 * self.election_time))
 
     def sleep(self, time: int, until: Condition = bool) -> Steps:
-        yield Until(self._now + time, until)
+        """Wait for this time, or until just after the condition holds.
+
+        Nothing may begin at the very time of an event. A shrunk run has fixed times, and could swap the two. A read
+        would also count as concurrent with the write that has just been acknowledged.
+        """
+        end = self._now + time
+        yield Until(end, until)
+        if self._now < end:
+            yield Until(self._now + INSTANT_NS)
 
     def await_packets(
         self, count: int, timeout: int, among: Iterable[str] = (), ending: Ending = "packets", until: Condition = bool
     ) -> Attempt:
         """Wait for packets between the present servers, or these. Return whether they came."""
         self.packets.begin(count, [*among] or self.present, self._now, ending)
-        yield Until(self._now + timeout, lambda: self.packets.is_complete or until())
-        if self.packets.is_complete:
-            yield from self.sleep(INSTANT_NS)  # A shrunk run has the next fault at a fixed time, not the packet's.
+        yield from self.sleep(timeout, lambda: self.packets.is_complete or until())
         return self.packets.is_complete
 
     # Faults
@@ -279,7 +285,6 @@ class Walker(SteppedController):
 
     def read_elsewhere(self) -> Steps:
         """Read the last acknowledged write at every server but the leader, including those that are cut off."""
-        yield from self.sleep(INSTANT_NS)  # A read with the time of the acknowledgment would be concurrent with it.
         readers = [name for name in self.requests.contacts if name != self.leader and self.is_running(name)]
         yield from self.finish([self.read(name) for name in readers])
 

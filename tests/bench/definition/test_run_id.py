@@ -27,7 +27,7 @@ def test_a_test_with_random_faults_keeps_its_id(system, planner):
 
 @pytest.mark.parametrize(("system", "strategy"), [("raft", "walk"), *(("etcd", name) for name in STRATEGIES)])
 def test_a_search_test_keeps_its_id(system, strategy):
-    stored_plan = {"walk": [], "faults": [], "stalls": msgspec.to_builtins(stalls_for(SECOND))}
+    stored_plan = {"walk": [], "combined": [], "faults": [], "stalls": msgspec.to_builtins(stalls_for(SECOND))}
     for seed in range(4):
         test = STRATEGIES[strategy].replan(Test(system, seed=seed, mode="simulated"), stored_plan)
         assert run_id(decoded(test)) == run_id(test)

@@ -50,10 +50,10 @@ def planned_sizes(test, fixed=(), avoided=()):
     return sizes
 
 
-def test_a_search_mixes_four_strategies_and_varies_their_sizes():
+def test_a_search_mixes_five_strategies_and_varies_their_sizes():
     test = Test("primary_backup")
-    assert planned_sizes(test) == {"drawn": {3, 5}, "walk": {3, 4, 5}, "dense": {3, 4, 5}, "hot": {3}}
-    unchanged = {"drawn": {3}, "walk": {3}, "dense": {3}, "hot": {3}}
+    assert planned_sizes(test) == {"drawn": {3, 5}, "walk": {3, 4, 5}, "dense": {3, 4, 5}, "hot": {3}, "combined": {3}}
+    unchanged = {"drawn": {3}, "walk": {3}, "dense": {3}, "hot": {3}, "combined": {3}}
     assert planned_sizes(test, fixed=["servers"]) == planned_sizes(test, avoided=("servers",)) == unchanged
 
 

@@ -22,12 +22,15 @@ from splitbrain.reports.metrics.crash_points import RunCoverage
 STORE = "compacting_store:system"
 JOB = Job(test=Test(STORE, world="simulated"))
 CLUSTER = Job(test=Test("etcd", world="simulated"))
-WORK = {"aimed": 500, "drawn": 2000, "walk": 1000, "stall": 1000, "hot": 500}
+UPGRADED = Job(test=Test("routing_stores:system", upgrade="/bin/sh:/bin/sh"))
+WORK = {"aimed": 500, "drawn": 2000, "walk": 1000, "stall": 1000, "hot": 500, "combined": 1000, "narrow": 1000}
 
 
 def new_sites(job):
     own = (f"site {job.number}.{each}" for each in range(5))
-    return RunCoverage(tried=(*own, "common") if job.effort.kind == "aimed" else (), has_sites=True)
+    steps = job.test.plan.combined if job.test.plan else ()
+    pairs = tuple(f"{step.activity} + {step.fault}" for step in steps)
+    return RunCoverage(tried=(*own, "common") if job.effort.kind == "aimed" else (), has_sites=True, pairs=pairs)
 
 
 class Workers:
@@ -106,25 +109,32 @@ def test_idle_workers_start_independent_runs_and_a_resumed_campaign_fills_the_ga
 
 def test_strategies_get_their_shares_and_start_with_short_runs(tmp_path):
     jobs = search(tmp_path)
-    assert shares(jobs) == pytest.approx([0.10, 0.10, 0.62, 0.15, 0.03], abs=0.04)
-    assert [len(test.plan.walk) for test in of_kind(jobs, "walk")[:6]] == [14, 28, 42, 56, 70, 70]
+    assert shares(jobs) == pytest.approx([0.09, 0.09, 0, 0.14, 0.02, 0.37, 0.28], abs=0.04)
     assert [test.operations for test in of_kind(jobs, "drawn")[:2]] == [400, 800]
 
 
+def test_quorum_churn_replaces_the_walks_in_an_upgrade(tmp_path):
+    jobs = search(tmp_path, job=UPGRADED)
+    assert shares(jobs) == pytest.approx([0.10, 0.10, 0.62, 0.15, 0.03, 0, 0], abs=0.04)
+    assert [len(test.plan.walk) for test in of_kind(jobs, "walk")[:6]] == [14, 28, 42, 56, 70, 70]
+
+
 @pytest.mark.parametrize("seed", [0, 1, 2])
-@pytest.mark.parametrize("upgrade", ["", "/bin/sh:/bin/sh"])
-def test_the_first_ten_runs_try_every_strategy_and_setting(tmp_path, seed, upgrade):
-    jobs = search(tmp_path, seeds=10, job=Job(test=Test("routing_stores:tuned", seed=seed, upgrade=upgrade)))
+@pytest.mark.parametrize(
+    ("upgrade", "runs", "walks"), [("", 12, {"combined", "narrow"}), ("/bin/sh:/bin/sh", 10, {"walk"})]
+)
+def test_the_first_runs_try_every_strategy_and_setting(tmp_path, seed, upgrade, runs, walks):
+    jobs = search(tmp_path, seeds=runs, job=Job(test=Test("routing_stores:tuned", seed=seed, upgrade=upgrade)))
     options = [dict(job.test.options) for job in jobs]
     low_knobs = {"".join(name for name in "ab" if int(each.get(name, 1000)) <= 10) for each in options}
-    assert {job.effort.kind for job in jobs} == {"aimed", "drawn", "walk", "stall", "hot"}
+    assert {job.effort.kind for job in jobs} == {"aimed", "drawn", "stall", "hot", *walks}
     assert {job.test.workload for job in jobs} == {"register", "kv"}
     assert low_knobs == {"", "a", "b", "ab"}
     assert {"values": "large"} in options
 
 
 def test_a_store_without_cas_gets_large_values_too(tmp_path):
-    jobs = search(tmp_path, seeds=10, job=Job(test=Test("routing_stores:system")))
+    jobs = search(tmp_path, seeds=12, job=Job(test=Test("routing_stores:system")))
     assert {(job.test.workload, job.test.options) for job in jobs} == {
         ("kv", ()),
         ("read_write", (("values", "large"),)),
@@ -148,30 +158,29 @@ def test_planner_9_keeps_its_schedule(tmp_path):
     former = Job(test=replace(CLUSTER.test, planner=9))
     jobs = search(tmp_path, job=former)
     assert [job.effort.kind for job in jobs[:4]] == ["aimed", "drawn", "walk", "stall"]
-    assert shares(jobs) == pytest.approx([2 / 11, 2 / 11, 4 / 11, 3 / 11, 0], abs=0.04)
+    assert shares(jobs) == pytest.approx([2 / 11, 2 / 11, 4 / 11, 3 / 11, 0, 0, 0], abs=0.04)
     assert [test.operations for test in of_kind(jobs, "drawn")[:4]] == [400, 800, 1200, former.test.operations]
 
 
 def test_crash_point_runs_without_new_sites_get_a_smaller_share(tmp_path):
     jobs = search(tmp_path, Workers(sites=lambda _: RunCoverage(tried=("common",), has_sites=True)), 80)
-    crash_points, _, churn, *_ = shares(jobs)
-    assert crash_points / churn == pytest.approx(1 / 18, abs=0.03)  # With new sites, it is 1 / 6.
+    crash_points, *_, combined, narrow = shares(jobs)
+    assert crash_points / (combined + narrow) == pytest.approx(1 / 21, abs=0.03)  # With new sites, it is 1 / 7.
 
 
 @pytest.mark.parametrize(
     ("given", "kinds"),
     [
-        ({"servers": 1}, {"aimed", "drawn", "stall"}),
-        ({"clients": 2}, {"aimed", "drawn", "stall", "hot"}),
-        ({"faults": "kill,pause"}, {"aimed", "drawn"}),
-        ({"faults": "partition"}, {"walk", "drawn"}),
+        ({"servers": 1}, {"aimed", "drawn", "stall", "combined"}),
+        ({"clients": 2}, {"aimed", "drawn", "stall", "hot", "combined"}),
+        ({"faults": "kill,pause"}, {"aimed", "drawn", "combined"}),
+        ({"faults": "partition"}, {"combined", "narrow", "drawn"}),
     ],
 )
 def test_an_inapplicable_strategy_is_skipped(tmp_path, given, kinds):
-    jobs = search(tmp_path, seeds=6, job=Job(test=replace(CLUSTER.test, **given)))
+    jobs = search(tmp_path, seeds=12, job=Job(test=replace(CLUSTER.test, **given)))
     assert {job.effort.kind for job in jobs} == kinds
-    scenes = [scene for test in of_kind(jobs, "walk") for scene in test.plan.walk]
-    assert {(scene.by, scene.restarts) for scene in scenes} <= {("partition", "nobody")}
+    assert {step.restart for test in of_kind(jobs, "narrow") for step in test.plan.narrow} <= {"nobody"}
 
 
 def test_untried_crash_points_of_a_single_server_are_tried_even_if_random_runs_are_small(tmp_path, monkeypatch):
@@ -193,9 +202,9 @@ def test_suspensions_track_their_points_end_in_kills_and_join_random_runs(tmp_pa
     assert all(each.endings for each in rules)
     assert [each.after_checkpoints for each in rules[:5]] == [True, False, True, False, True]
     assert [bool(test.plan and test.plan.faults) for test in of_kind(jobs, "drawn")[:4]] == [False, False, True, False]
-    later = search(tmp_path, seeds=2, job=JOB)
-    assert later[1].test.plan.stalls.tried == (("stall: in f", len(rules)),)
-    assert not later[0].test.plan.aim.tried
+    later = search(tmp_path, seeds=12, job=JOB)
+    assert of_kind(later, "stall")[0].plan.stalls.tried == (("stall: in f", len(rules)),)
+    assert not of_kind(later, "aimed")[0].plan.aim.tried
 
 
 def test_crash_point_injection_stops_early_for_a_program_without_files(tmp_path):
@@ -203,26 +212,26 @@ def test_crash_point_injection_stops_early_for_a_program_without_files(tmp_path)
 
 
 @pytest.mark.slow
-def test_later_churn_has_five_servers_unless_that_is_fixed_or_has_failed(tmp_path):
+def test_a_later_walk_has_five_servers_unless_that_is_fixed_or_has_failed():
     def sizes(job=CLUSTER, avoided=()):
-        jobs = search(tmp_path, Workers(sites=lambda _: RunCoverage(avoided=avoided)), 20, job)
-        return [(test.servers, test.clients, test.keys) for test in of_kind(jobs, "walk")[5:7]]
+        jobs = search(None, Workers(sites=lambda _: RunCoverage(avoided=avoided)), 20, job)
+        return [(test.servers, test.clients, test.keys) for test in of_kind(jobs, "narrow")[3:5]]
 
-    assert sizes() == [(3, 6, 16), (5, 10, 16)]
-    assert sizes(replace(CLUSTER, fixed=("servers", "keys"))) == [(3, 6, 5)] * 2
+    assert sizes() == [(3, 12, 16), (5, 20, 16)]
+    assert sizes(replace(CLUSTER, fixed=("servers", "keys"))) == [(3, 12, 5)] * 2
     assert sizes(Job(test=replace(CLUSTER.test, clients=4, keys=2))) == [(3, 4, 2)] * 2
-    assert sizes(avoided=("servers",)) == [(3, 6, 16)] * 2
+    assert sizes(avoided=("servers",)) == [(3, 12, 16)] * 2
 
 
 @pytest.mark.slow
-def test_later_churn_has_triggers_and_a_longer_timeout_unless_that_is_fixed(tmp_path):
+def test_later_churn_has_triggers_and_a_longer_timeout_unless_that_is_fixed():
     def walks(job):
-        tests = of_kind(search(tmp_path, seeds=20, job=job), "walk")[:2]
+        tests = of_kind(search(None, seeds=20, job=job), "walk")[:2]
         return [(test.plan.walk[0].ends_at, test.timeout // job.test.timeout) for test in tests]
 
-    assert walks(CLUSTER) == [("packets", 1), ("response", 5)]
-    assert walks(replace(CLUSTER, fixed=("timeout",))) == [("packets", 1), ("response", 1)]
-    earlier = search(tmp_path, seeds=20, job=Job(test=replace(CLUSTER.test, planner=5)))
+    assert walks(UPGRADED) == [("packets", 1), ("response", 5)]
+    assert walks(replace(UPGRADED, fixed=("timeout",))) == [("packets", 1), ("response", 1)]
+    earlier = search(None, seeds=20, job=Job(test=replace(CLUSTER.test, planner=5)))
     assert {test.plan.walk[0].ends_at for test in of_kind(earlier, "walk")} == {"packets"}
 
 
@@ -240,8 +249,33 @@ def test_a_resumed_campaign_makes_the_same_runs_and_counts_no_try_twice(tmp_path
 
 
 def test_search_coverage_persists_across_searches(tmp_path):
-    aimed = len(of_kind(search(tmp_path, seeds=6), "aimed"))
-    assert dict(search(tmp_path, seeds=1)[0].test.plan.aim.tried)["common"] == aimed > 1
+    aimed = len(of_kind(search(tmp_path, seeds=11), "aimed"))
+    assert dict(of_kind(search(tmp_path, seeds=2), "aimed")[0].plan.aim.tried)["common"] == aimed > 1
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("length", [1, 4])
+def test_short_searches_continue_the_schedule_and_share_the_work_like_a_long_one(tmp_path, length):
+    whole = search(tmp_path / "whole", seeds=60)
+    parts = [job for _ in range(60 // length) for job in search(tmp_path / "parts", seeds=length)]
+    assert [job.effort for job in parts[:17]] == [job.effort for job in whole[:17]]
+    assert shares(parts) == pytest.approx(shares(whole), abs=0.05)
+
+
+def test_the_next_search_prefers_the_pairs_that_are_missing(tmp_path):
+    def main_pairs(jobs):
+        return {(step.activity, step.fault) for step in of_kind(jobs, "combined")[0].plan.combined}
+
+    first = main_pairs(search(tmp_path, seeds=2))
+    [position] = json.loads((tmp_path / "sites.json").read_text())["positions"].values()
+    assert position["pairs"].keys() == {" + ".join(pair) for pair in first}
+    assert main_pairs(search(tmp_path, seeds=2)) - first
+
+
+def test_a_table_of_an_earlier_release_has_no_position(tmp_path):
+    tried = {"etcd, register, 3 servers": {"sync log": 2}}
+    (tmp_path / "sites.json").write_text(json.dumps({"format": 1, "tried": tried}))
+    assert search(tmp_path, seeds=1)[0].test.plan.aim.tried == (("sync log", 2),)
 
 
 @pytest.mark.parametrize("text", ["{", json.dumps({"format": 2})])

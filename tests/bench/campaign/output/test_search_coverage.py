@@ -16,7 +16,16 @@ from splitbrain.reports.model.run_counts import RunCounts
 
 pytestmark = pytest.mark.slow
 
-WORK = {"aimed": 500, "drawn": 2000, "walk": 1000, "dense": 3000, "stall": 1000, "hot": 500}
+WORK = {
+    "aimed": 500,
+    "drawn": 2000,
+    "walk": 1000,
+    "dense": 3000,
+    "stall": 1000,
+    "hot": 500,
+    "combined": 1000,
+    "narrow": 1000,
+}
 
 
 def etcd(**options):
@@ -28,32 +37,54 @@ def passed(job):
     plan = job.test.plan
     moves = plan.aim.moves if plan and plan.aim else ()
     faults = {"kill": 1} | {name: 1 for move, name in (("blackout", "power"), ("idle", "idle")) if move in moves}
-    sites = RunCoverage(seen=("a", "b"), tried=("a",) if moves else (), has_sites=True)
-    effort = job.effort and replace(job.effort, work=WORK[job.effort.kind], scenes=len(plan.walk) if plan else 0)
+    pairs = ("write + kill", "write + kill", "admin + pause") if plan and plan.combined else ()
+    sites = RunCoverage(seen=("a", "b"), tried=("a",) if moves else (), has_sites=True, pairs=pairs)
+    lengths = {"scenes": len(plan.walk), "steps": len(plan.steps)} if plan else {}
+    effort = job.effort and replace(job.effort, work=WORK[job.effort.kind], **lengths)
     row = row_without_result(job, "valid", "")
     return replace(row, tested=RunCounts(episodes=faults), sites=sites, effort=effort or row.effort)
 
 
-def search(tests, seeds, row_of=passed):
+def search(tests, seeds, row_of=passed, runs=None):
     """Return the summary's lines, and the jobs."""
     plan = CampaignPlan(tests=tuple(Job(test=test) for test in tests), seeds=seeds)
-    searched, tally, jobs = SearchJobs(plan.tests, None), Tally(variants=plan.variants), []
+    searched, tally, jobs = SearchJobs(plan.tests, runs), Tally(variants=plan.variants), []
     for job in plan.remaining_jobs(()):
         assert searched.is_ready(job)
         jobs.append(searched.planned(job))
         searched.on_result(row := row_of(jobs[-1]))
         tally.add(row)
+    searched.save()
     tally.outlook = searched.outlook()
     return coverage_sentences(tally), jobs
 
 
 def test_a_short_search_of_a_store():
     assert search([etcd()], 3)[0] == [
-        "Tried: crash-point injection (1 of 2 points), quorum churn (14 steps), thread suspension (0 locations), "
-        "skipped time",
-        "Not reached: random faults, hot-key runs, power failures, large values, 5 servers. "
-        "About 10 more runs would reach them (--seeds 13)",
+        "Tried: crash-point injection (1 of 2 points), combined walks (40 steps, 2 of 48 pairs), "
+        "narrow walks (60 steps), skipped time",
+        "Not reached: random faults, thread suspension, hot-key runs, power failures, large values, 5 servers. "
+        "About 14 more runs would reach them (--seeds 17)",
     ]
+
+
+@pytest.mark.parametrize("seeds", [1, 3, 12])
+def test_the_suggested_command_continues_the_search_and_reaches_the_rest(tmp_path, seeds):
+    advice = search([etcd()], seeds, runs=tmp_path)[0][1]
+    assert advice.endswith(
+        f"About {17 - seeds} more runs would reach {'them' if seeds < 12 else 'this'} (--seeds {17 - seeds})"
+    )
+    lines, jobs = search([etcd()], 17 - seeds, runs=tmp_path)
+    assert (len(lines), jobs[-1].test.servers) == (1, 5)
+
+
+def test_a_pass_names_what_the_declaration_rules_out():
+    lines = search([Test("retrying_store:plain", mode="simulated")], 1)[0]
+    assert lines[-1] == (
+        "Never tested: kills, power failures and disk errors (without `durable=False`, declare `tolerance=Tolerance("
+        "pause=1, clock_jumps=None, kill=1, power=1, disk_errors=True)`), retries (pass `retry=True` to the client), "
+        "administrative operations (declare `admin=`)"
+    )
 
 
 @pytest.mark.parametrize(
@@ -88,7 +119,7 @@ def test_the_estimate_is_the_shortest_search_that_reaches_everything(test, seeds
     [
         ({"servers": 5}, ["5 servers"]),
         ({"options": {"values": "small"}}, ["large values"]),
-        ({"faults": "kill"}, ["quorum churn", "power failures", "skipped time", "5 servers"]),
+        ({"faults": "kill"}, ["narrow walks", "power failures", "skipped time", "5 servers"]),
         ({"faults": "partition"}, ["crash-point injection", "large values", "power failures"]),
     ],
 )
@@ -98,7 +129,9 @@ def test_features_that_an_option_rules_out_are_not_listed(options, ruled_out):
     assert not [name for name in ruled_out if name in "".join(lines)]
 
 
-@pytest.mark.parametrize(("avoided", "name"), [("servers", "5 servers"), ("walk", "5 servers"), ("large values",) * 2])
+@pytest.mark.parametrize(
+    ("avoided", "name"), [("servers", "5 servers"), ("narrow", "narrow walks"), ("large values",) * 2]
+)
 def test_features_that_the_system_has_refused_are_not_listed(avoided, name):
     lines = search([etcd()], 1, lambda job: replace(passed(job), sites=RunCoverage(avoided=(avoided,), has_sites=True)))
     assert name not in "".join(lines[0])
@@ -119,15 +152,15 @@ def test_a_planned_feature_without_an_effect_is_neither_tried_nor_promised():
 
 def test_an_inconclusive_run_has_tried_nothing():
     def row_of(job):
-        return replace(passed(job), grade="vacuous" if job.effort.kind == "walk" else "valid")
+        return replace(passed(job), grade="vacuous" if job.effort.kind == "combined" else "valid")
 
-    assert search([etcd()], 2, row_of)[0][0].endswith("skipped time. Planned without effect: quorum churn")
+    assert search([etcd()], 2, row_of)[0][0].endswith("skipped time. Planned without effect: combined walks")
 
 
 def test_several_systems_share_the_lines():
     assert search([Test(system) for system in ("paxos", "primary_backup", "ping_pong")], 10)[0][1] == (
-        "Not reached: in paxos and primary_backup: quorum churn, dense walks; in primary_backup: 5 servers. "
-        "About 15 more runs per configuration would reach them (--seeds 25)"
+        "Not reached: in paxos and primary_backup: quorum churn, dense walks, combined walks; in primary_backup: 5 servers. "
+        "About 19 more runs per configuration would reach them (--seeds 29)"
     )
 
 
@@ -140,4 +173,4 @@ def test_a_failure_or_a_fault_schedule_gets_no_lines():
 def test_seeds_without_a_search_point_to_one(cli):
     output = cli("run primary_backup --faults kill,partition --seed 1 --seeds 2 -j1", expect=0).stdout
     assert "Tried: random faults (" in output
-    assert "A search would reach them in about 25 runs (--until-failure --seeds 25)" in " ".join(output.split())
+    assert "A search would reach them in about 29 runs (--until-failure --seeds 29)" in " ".join(output.split())

@@ -135,9 +135,9 @@ def test_a_majority_that_serves_nobody_is_named(name, servers):
     assert any("served no client" in each for each in (record.sentence, *record.warnings)) == bool(servers)
 
 
-def test_a_store_with_a_lone_primary_starts_with_crash_points_and_gets_churn():
+def test_a_store_with_a_lone_primary_starts_with_crash_points_and_gets_walks():
     test = Test(system="lagging_store:grouped", seed=1)
-    assert "walk" in kinds_of(test)
+    assert {"combined", "narrow"} <= {*kinds_of(test)}
     assert Scheduler(test, kinds_of(test), CoverageTable()).next_test(0, test).test.plan.aim is not None
 
 
