@@ -78,7 +78,7 @@ class _RunCommand(Command):
     "--until-failure",
     is_flag=True,
     help="Search until a run is invalid or crashes, and explain it. In simulated mode, the search adds "
-    "targeted strategies, such as crash points and quorum churn, to random faults.",
+    "targeted strategies, such as crash points and walks, to random faults.",
 )
 @click.option("--junit", type=OUTPUT_FILE, help="Write the results to this file as JUnit XML.")
 @jobs_option()

@@ -102,7 +102,7 @@ class WorkLedger:
             return handicap + weight * done_and_running / self._shares[kind]
 
         kinds: list[RunKind] = [kind for kind in self.kinds if kind not in self.avoided]
-        # Without failovers, a store gets at least as many crash-point runs as random runs and walks while new points remain.
+        # Without failovers, crash-point runs take turns with random runs and walks while new points remain.
         takes_turns = (
             kinds[:2] == ["aimed", "drawn"]
             and {"walk", "narrow"}.isdisjoint(kinds)

@@ -1,7 +1,7 @@
 """The schedule of a search: which runs come first, and how the later ones divide the work.
 
-A search of external servers may end after a dozen runs, so it leaves nothing to chance: it makes each of its `first` runs
-once. Then it samples. The strategy that is furthest behind its share runs next, and takes its variants in turn.
+A search of external servers may end after a dozen runs, so it leaves nothing to chance: it makes each of its `first`
+runs once. Then it samples. The strategy that is furthest behind its share runs next, and takes its variants in turn.
 
 Strategies have their stored names: `aimed` (crash points), `drawn` (random faults), `walk` (quorum churn), `dense`
 (dense walks), `combined` and `narrow` (walks), `stall` (thread suspension) and `hot` (a hot key). A strategy or setting

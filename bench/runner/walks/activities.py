@@ -60,7 +60,8 @@ def _admin(walker: Walker, interruption: Interruption) -> Steps:
     subject = walker.leader if walker.random.random() < 0.8 else walker.random.choice(walker.members)
     operation = walker.random.choice(sorted(walker.model.admin))
     yield from interruption.arm(subject, walker.members)
-    target = subject if walker.model.foreign else "all"  # The operations of Python nodes choose their own servers.
+    # The operations of Python nodes choose their own servers.
+    target = walker.contact_for(subject) if walker.model.foreign else "all"
     yield from walker.inject(family="admin", type=operation, on=target, lasts=walker.election_time)
     yield from walker.sleep(walker.brief_time, interruption.is_due)
 

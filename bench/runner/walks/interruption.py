@@ -18,7 +18,7 @@ class Interruption:
         self.units: dict[str, int] = {}
         """The id of each fault that has begun."""
         self.is_armed = False
-        """Whether the activity has taken place. It may reset this, if it learns that it has not."""
+        """An activity resets this if the servers did not do what it tried to provoke."""
         self.spare_stops = [] if fault.stops_server else walker.stop_families
         """The kills and pauses that the activity may use without exhausting the fault model."""
         self._walker = walker
@@ -39,6 +39,7 @@ class Interruption:
         for name in [name for name in self._waiting[1:] if FAULTS_AND_CONTROLS[name].choose_victim]:
             self._waiting.remove(name)
             yield from self._inject(name, "")
+        # The calls of a long activity are as likely to be hit as those of a short one.
         weights = {
             "before": 1.5,
             "packet": 3 if packets and len(walker.members) > 1 else 0,

@@ -54,8 +54,7 @@ class NarrowWalker(Walker):
         random = self.random
         other = random.choice([name for name in self.present if name != self._actor] or self.members)
         first = {"actor": self._actor, "leader": self.leader, "other": other}[step.change]
-        absent = [name for name in self.members if name not in self.present]
-        candidates = random.choice((absent, self.members)) or self.members
+        candidates = random.choice((self.absent, self.members)) or self.members
         return sorted({first, *random.choices(candidates, k=(len(self.members) - 1) // 2 - 1)})
 
     def _cut_around_bridge(self, *, races: bool) -> Steps:

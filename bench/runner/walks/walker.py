@@ -40,6 +40,7 @@ Condition: TypeAlias = Callable[[], object]
 ASSUMED_ELECTION_NS: Final = 700 * MILLISECOND
 """The usual length of a failover, until the walk has seen one."""
 PROBES_PER_ELECTION: Final = 5
+BRIEF_LATENCIES: Final = 6
 POLL_NS: Final = 25 * MILLISECOND
 MAX_WRITES: Final = 40
 """The most writes with which a step tries to cause a compaction. A low knob needs fewer."""
@@ -72,6 +73,7 @@ class Walker(SteppedController):
         self.may_compact = model.traced
         """False once many writes have not caused a compaction."""
         self._plan = plan
+        self._timeout = test.timeout
         self._elections: list[int] = []  # how long each failover took
         self._last_writer = self.leader
         self._leader_left_at = 0
@@ -126,13 +128,15 @@ class Walker(SteppedController):
     @property
     def present(self) -> list[str]:
         """The members that may be part of the majority, as far as the walk's own faults go."""
-        absent = {name for names in self.faults.values() for name in names}
-        return [name for name in self.members if name not in absent] or self.members
+        return [name for name in self.members if name not in self.absent] or self.members
 
     @property
-    def has_majority(self) -> bool:
-        absent = {name for names in self.faults.values() for name in names}
-        return len(absent.intersection(self.members)) < len(self.members) / 2
+    def absent(self) -> list[str]:
+        return [name for name in self.members if any(name in names for names in self.faults.values())]
+
+    @property
+    def _has_majority(self) -> bool:
+        return len(self.absent) < len(self.members) / 2
 
     def others(self, server: str) -> list[str]:
         return [name for name in self.members if name != server]
@@ -164,7 +168,9 @@ class Walker(SteppedController):
     @property
     def brief_time(self) -> int:
         """A time within which a working server very likely responds."""
-        return 6 * (self.requests.latency + search_tuning.MIN_TIMEOUT_NS)
+        if not self.requests.success_count:
+            return self._timeout
+        return BRIEF_LATENCIES * (self.requests.latency + search_tuning.MIN_TIMEOUT_NS)
 
     @property
     def election_time(self) -> int:
@@ -180,7 +186,7 @@ class Walker(SteppedController):
         return min(self._max_wait, max(search_tuning.MIN_ELECTION_NS // 2, 3 * self.election_time))
 
     def sleep(self, time: int, until: Condition = bool) -> Steps:
-        """Wait for this time, or until just after the condition holds.
+        """Wait for this time, or until just after the condition holds. The default, `bool()`, never does.
 
         Nothing may begin at the very time of an event. A shrunk run has fixed times, and could swap the two. A read
         would also count as concurrent with the write that has just been acknowledged.
@@ -327,9 +333,10 @@ class Walker(SteppedController):
 
     def restore_service(self) -> Attempt:
         """Wait until clients are served. If the active faults prevent that, end them."""
-        while self.faults and not self.has_majority:
+        while not self._has_majority:
             yield from self.sleep(self.random.choice((self.brief_time, self.election_time)))
-            self.heal([self.random.choice([unit for unit, absent in self.faults.items() if absent] or [-1])])
+            if separating := [unit for unit, absent in self.faults.items() if absent]:
+                self.heal([self.random.choice(separating)])
         if (self.faults or self._degraded) and (yield from self.serve(self.election_limit)):
             return True
         yield from self.repair()

@@ -28,6 +28,7 @@ from splitbrain.bench.campaign.execution.job import Job, run_job
 from splitbrain.bench.campaign.execution.plan import CampaignPlan
 from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.bench.campaign.execution.search_jobs import SearchJobs
+from splitbrain.bench.search.strategies import STRATEGIES
 from splitbrain.reports.model.pass_rule import permits_pass
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "databases"))
@@ -96,7 +97,7 @@ def default_search(server: str, bug: str, seed: int) -> Iterator[Run]:
 
 
 def timed(job: Job) -> tuple[ResultRow, float]:
-    """Run a job. The time is that of its verdict, before the reruns that localize a failure."""
+    """Run a job. The time is that of its verdict."""
     results, failed_at = [], list[float]()
     row = run_job(job, on_result=results.append, early=lambda _: failed_at.append(cpu_seconds()))
     has_failed = row.found_by or row.unconfirmed_failure
@@ -148,6 +149,8 @@ bug_option = click.option("--bug", "names", multiple=True, help="Default: all bu
 @click.group(help=__doc__)
 def main() -> None:
     adopt_orphans()
+    for strategy in STRATEGIES.values():  # Localization is not measured, and would take longer than the searches.
+        strategy.search_run.localize = lambda *_: None
 
 
 @main.command()

@@ -268,5 +268,5 @@ def test_a_failure_after_needless_jumps_counts_and_becomes_a_regression_test(cli
     namespace = {"__file__": str(Path("test_walk.py").resolve())}
     exec(source, namespace)
     [regression_test] = [value for name, value in namespace.items() if name.startswith("test_")]
-    with pytest.raises(AssertionError, match="lost write|stale read"):
+    with pytest.raises(AssertionError, match=r"lost write|stale read"):
         regression_test()

@@ -159,8 +159,8 @@ def test_an_inconclusive_run_has_tried_nothing():
 
 def test_several_systems_share_the_lines():
     assert search([Test(system) for system in ("paxos", "primary_backup", "ping_pong")], 10)[0][1] == (
-        "Not reached: in paxos and primary_backup: quorum churn, dense walks, combined walks; in primary_backup: 5 servers. "
-        "About 19 more runs per configuration would reach them (--seeds 29)"
+        "Not reached: in paxos and primary_backup: quorum churn, dense walks, combined walks; "
+        "in primary_backup: 5 servers. About 19 more runs per configuration would reach them (--seeds 29)"
     )
 
 
