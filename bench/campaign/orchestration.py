@@ -113,7 +113,7 @@ def run_campaign(settings: CampaignSettings, console: CampaignConsole) -> Campai
     bundler = Bundler(plan.tests, settings.limits, console.note) if settings.keep_bundle else None
     executor, concurrency = _create_executor(settings, plan, bundler, early, console)
     directory = resumed or create(runs_dir, metadata)
-    search = SearchJobs(plan.tests, runs_dir, directory)
+    search = SearchJobs(plan.tests, runs_dir, directory, repeats_failures=settings.has_seed)
     if bundler is not None:  # Store it now, in case the campaign is killed.
         store_bundle(runs_dir, bundler.bundle)
 

@@ -90,7 +90,7 @@ class SeriesRunner:
         self._processes = 1 if first.is_real_time else processes
         self._has_slow_run = False
         self._start_cpu = processor_time()
-        self._search = SearchJobs([first] if series.until_failure else [], series.runs)
+        self._search = SearchJobs([first] if series.until_failure else [], series.runs, repeats_failures=True)
 
     def run(self) -> None:
         """Run the seeds. After Ctrl-C, report the runs that had started before KeyboardInterrupt propagates."""
@@ -99,8 +99,7 @@ class SeriesRunner:
         finally:
             for row in self._early.unfinished():
                 self._on_result(row)
-            # After a failure, the same command should make the same runs again.
-            self._search.save(last=self._series.count - 1, advances=not self._series.tally.failures)
+            self._search.save(last=self._series.count - 1)
             if self._series.count:
                 self._series.tally.outlook = self._outlook()
 

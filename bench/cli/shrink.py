@@ -111,6 +111,8 @@ def command(recorded: str | None, emit_test: Path | None, runs_dir: Path, budget
             has_controls=needs_controls(read_record(path), is_changed=provenance_of(test) != stored.provenance),
             runs_dir=runs_dir,
         ).result
+        if unshrunk.record.unconfirmed_failure and not unshrunk.found_by:
+            raise UsageError(f"{display_path(path)} has only an unconfirmed failure: {unshrunk.record.sentence}")
         if not unshrunk.found_by and not unshrunk.was_stopped:
             raise UsageError(
                 f"{display_path(path)} does not fail with this code: it is {verdict_name(unshrunk.record.grade)}"

@@ -49,7 +49,8 @@ WHY_ORIGINAL: Final = "The run before shrinking, which depends less on exact tim
 GLOSSARY: Final = {
     "walk": "quorum churn. Each Scene is a step: it waits for `writes` writes and `packets` packets, makes one server "
     "unavailable and restores another.",
-    "combined": "a walk. Each step provokes an `activity`, interrupts it with a `fault`, and looks for damage.",
+    "combined": "a walk. Each step provokes an `activity`, interrupts it with a `fault`, and looks for damage. "
+    "The fault `no jump` replaces a clock jump that the failure does not need.",
     "narrow": "a walk. Each step isolates other servers, sends a few `requests`, and waits for its `ending`.",
     "stranded": "the number of writes sent to that server once it is cut off.",
     "unit": "the fault's ID, which seeds its random choices.",

@@ -152,9 +152,10 @@ class Scheduler:
         for number in sorted(number for number in ended if number >= ledger.runs.total()):
             ledger.add(self._variants[number].kind, *self._outcome(number))
         if ended and reached is not None:
-            turns = dict(self._turns_after[max(ended)])
-            reached = tuple(sorted({*self._table.position.reached, *reached}))
-            self._table.position = SearchPosition(turns, ledger.leads(), dict(ledger.pairs), reached)
+            turns = self._turns_after[max(ended)]
+            turns.update([kind for kind in self._rotation.first_kinds(turns) if self._is_skipped(kind)])
+            settled = tuple(sorted({*self._table.position.settled, *reached, *ledger.avoided}))
+            self._table.position = SearchPosition(dict(turns), ledger.leads(), dict(ledger.pairs), settled)
         self._table.tried.update(stalls.tried)  # `__init__` moved the suspension points to the ledger.
         self._table.failing.update(stalls.failing)
         return self._table
@@ -182,11 +183,14 @@ class Scheduler:
     def _next_strategy(self) -> RunKind:
         while self._untried:
             kind = self._untried.pop(0)
-            if kind == "drawn" and self._ledger.has_replacement:
-                self._turns[kind] += 1
-            elif kind not in self._ledger.avoided:
+            if not self._is_skipped(kind):
                 return kind
+            self._turns[kind] += 1
         return self._ledger.next_strategy({kind: len(runs) for kind, runs in self._runs.items()})
+
+    def _is_skipped(self, kind: RunKind) -> bool:
+        """Whether a first run is needless: its strategy is unsuitable, or random faults have replaced another."""
+        return kind in self._ledger.avoided or (kind == "drawn" and self._ledger.has_replacement)
 
     def _is_independent(self, number: int) -> bool:
         """A few late runs of external programs are independent. For Python nodes and services, most runs are."""

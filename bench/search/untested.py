@@ -42,9 +42,9 @@ def never_tested(test: Test) -> list[str]:
     advice = {}
     if families:
         faults = listed(FAULT_LABELS[family] for family in families)
-        advice[faults] = f"declare `{declaration_with(test, **fields)}`"
+        advice[faults] = f"if the system tolerates them, declare `{declaration_with(test, **fields)}`"
         if not keeps_data_on_disk(system):
-            advice[faults] = f"without `durable=False`, {advice[faults]}"
+            advice[faults] = f"{advice[faults]} instead of `durable=False`"
     if could_retry_requests(system):
         advice["retries"] = "pass `retry=True` to the client"
     if not model.admin:

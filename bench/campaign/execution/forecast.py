@@ -83,7 +83,7 @@ def forecast(
             for feature in _features(plan, number):
                 if is_finished:
                     attempted.add(feature)
-                elif feature not in attempted and feature not in scheduler.position.reached:
+                elif feature not in attempted and feature not in scheduler.position.settled:
                     upcoming.setdefault(feature, Estimate(more if continues else number + 1, more))
         has_tried_crash_points |= work > 0 and variant.kind == "aimed"
         scheduler.learn(number, work, coverage)

@@ -46,6 +46,7 @@ class SearchJobs:
 
     The initial coverage tables are copied to the `campaign` directory: a resumed campaign reports all its rows again,
     and the tables in `runs` may already include them. Without `runs`, the tables are empty and not saved.
+    With `repeats_failures`, a test that fails keeps its position in the schedule, so the same command fails again.
     Benchmarks use `only` to restrict the run kinds. Raises RunDirectoryError if a table cannot be read.
     """
 
@@ -55,7 +56,11 @@ class SearchJobs:
         runs: Path | None,
         campaign: Path | None = None,
         only: Collection[RunKind] = get_args(RunKind),
+        *,
+        repeats_failures: bool = False,
     ) -> None:
+        self._repeats_failures = repeats_failures
+        self._failed: set[int] = set()  # the indexes of the tests with a failure, even an unconfirmed one
         self._tests = tests
         self._runs_dir = runs
         self._test_count = len(tests) or 1
@@ -103,22 +108,22 @@ class SearchJobs:
     def on_result(self, row: ResultRow) -> None:
         """Report a finished job to its scheduler."""
         run_number, test_index = divmod(row.number, self._test_count)
+        if row.found_by or row.unconfirmed_failure:
+            self._failed.add(test_index)
         if test_index in self._schedulers:
             self._schedulers[test_index].learn(
                 run_number, row.effort.work if row.effort else 0, row.sites or RunCoverage()
             )
 
-    def save(self, last: float = inf, *, advances: bool = True) -> None:
-        """Store the coverage of the jobs up to number `last`. Raises RunDirectoryError on failure.
-
-        If the search `advances`, the next one continues after these jobs.
-        """
+    def save(self, last: float = inf) -> None:
+        """Store the coverage of the jobs up to number `last`. Raises RunDirectoryError on failure."""
         if not (self._table_keys and self._runs_dir):
             return
         tables = {}
         for index, key in self._table_keys.items():
             last_run = (last - index) / self._test_count
             finished_runs = len(self._schedulers[index].outcomes)
+            advances = not (self._repeats_failures and index in self._failed)
             reached = self._forecast(index, finished_runs).attempted if advances else None
             tables[key] = self._schedulers[index].final_table(last_run, reached)
         write_tables(self._runs_dir, tables)

@@ -185,7 +185,7 @@ class Tally:
             self._assertion_counts.setdefault(row.system, AssertionCoverage()).add(row.assertions)
         if row.sites is not None:
             self.sites.setdefault(row.system, SiteCoverage()).add(row.sites)
-        if row.exit_code in (VALID, INVALID):
+        if row.exit_code in (VALID, INVALID) or row.unconfirmed_failure:
             self.tried.setdefault(row.system, TriedFeatures()).add(row)
         self._add_handlers(row)
         if row.arcs is not None:

@@ -272,6 +272,16 @@ def test_the_next_search_prefers_the_pairs_that_are_missing(tmp_path):
     assert main_pairs(search(tmp_path, seeds=2)) - first
 
 
+@pytest.mark.parametrize("failure", [{"found_by": ("linearizable",)}, {"unconfirmed_failure": "lost write"}])
+@pytest.mark.parametrize(("repeats", "next_kind"), [(True, "aimed"), (False, "combined")])
+def test_a_failed_search_may_keep_its_position(tmp_path, failure, repeats, next_kind):
+    jobs = SearchJobs([CLUSTER], tmp_path, repeats_failures=repeats)
+    first = jobs.planned(CampaignPlan(tests=(CLUSTER,)).job(0))
+    jobs.on_result(replace(row_without_result(first, "invalid", ""), **failure))
+    jobs.save()
+    assert search(tmp_path, seeds=1)[0].effort.kind == next_kind
+
+
 def test_a_table_of_an_earlier_release_has_no_position(tmp_path):
     tried = {"etcd, register, 3 servers": {"sync log": 2}}
     (tmp_path / "sites.json").write_text(json.dumps({"format": 1, "tried": tried}))

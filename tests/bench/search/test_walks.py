@@ -140,7 +140,8 @@ def test_an_avoided_fault_is_left_out():
             "logging_store:explicit",
             [
                 "power failures, disk errors and clock jumps "
-                "(declare `tolerance=Tolerance(kill=1, pause=1, power=1, disk_errors=True, clock_jumps=True)`)",
+                "(if the system tolerates them, declare `tolerance=Tolerance("
+                "kill=1, pause=1, power=1, disk_errors=True, clock_jumps=True)`)",
                 "administrative operations (declare `admin=`)",
             ],
         ),
@@ -255,7 +256,8 @@ def test_a_failure_that_needs_a_clock_jump_counts_only_if_that_is_declared(syste
 def test_a_failure_after_needless_jumps_counts_and_becomes_a_regression_test(cli, in_tmp_path):
     steps = [CombinedStep("write", "disk error", "promote", seed, also=("clock jump",)) for seed in range(8)]
     test = Test("logging_store:default", options={"reaction": "ignore"}, keys=16, plan=combined(*steps))
-    assert run(test).record.reason_code == "clock-jump"
+    assert run(test, "runs/default/jump").record.reason_code == "clock-jump"
+    assert "clock_jumps=True" in cli("shrink runs/default/jump", expect=254).output
 
     row, result = search_run(test, directory="runs/default/walk")
     assert row.grade == "invalid"

@@ -78,12 +78,25 @@ def test_the_suggested_command_continues_the_search_and_reaches_the_rest(tmp_pat
     assert (len(lines), jobs[-1].test.servers) == (1, 5)
 
 
+def test_a_continued_search_neither_promises_nor_repeats_a_run_that_the_first_has_ruled_out(tmp_path):
+    def row_of(job):
+        row = passed(job)
+        if job.effort.kind != "stall":
+            return row
+        return replace(row, sites=replace(row.sites, avoided=("stall",)), effort=replace(row.effort, kind="drawn"))
+
+    single = etcd(servers=1)
+    assert search([single], 4, row_of, tmp_path)[0][1].endswith("About 1 more run would reach this (--seeds 1)")
+    [tried], _ = search([single], 1, row_of, tmp_path)
+    assert "large values" in tried
+
+
 def test_a_pass_names_what_the_declaration_rules_out():
     lines = search([Test("retrying_store:plain", mode="simulated")], 1)[0]
     assert lines[-1] == (
-        "Never tested: kills, power failures and disk errors (without `durable=False`, declare `tolerance=Tolerance("
-        "pause=1, clock_jumps=None, kill=1, power=1, disk_errors=True)`), retries (pass `retry=True` to the client), "
-        "administrative operations (declare `admin=`)"
+        "Never tested: kills, power failures and disk errors (if the system tolerates them, declare `tolerance="
+        "Tolerance(pause=1, clock_jumps=None, kill=1, power=1, disk_errors=True)` instead of `durable=False`), "
+        "retries (pass `retry=True` to the client), administrative operations (declare `admin=`)"
     )
 
 
@@ -155,6 +168,13 @@ def test_an_inconclusive_run_has_tried_nothing():
         return replace(passed(job), grade="vacuous" if job.effort.kind == "combined" else "valid")
 
     assert search([etcd()], 2, row_of)[0][0].endswith("skipped time. Planned without effect: combined walks")
+
+
+def test_a_run_with_an_unconfirmed_failure_has_tried_its_strategy():
+    def row_of(job):
+        return replace(passed(job), grade="unknown", unconfirmed_failure="lost write")
+
+    assert "without effect" not in search([etcd()], 2, row_of)[0][0]
 
 
 def test_several_systems_share_the_lines():
