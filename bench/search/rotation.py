@@ -87,15 +87,15 @@ STORES: Final = Rotation(
         Variant("combined", knobs="lowest", appends=True),
         Variant("narrow", knobs="even low", appends=True),
         Variant("combined", knobs="default", appends=True),
-        Variant("stall"),  # If the servers have one thread, random faults replace it, and count as the run below.
+        Variant("aimed", knobs="low"),
         Variant("narrow", knobs="odd low", appends=True, theme="recoveries"),
         Variant("combined", knobs="odd low", appends=True),
+        Variant("stall"),  # If the servers have one thread, random faults replace it, and count as the run below.
         Variant("narrow", knobs="default", appends=True, theme="competing leaders"),
-        Variant("combined", knobs="lowest", appends=True),
         HOT_KEY,
         BRIEF_LARGE_VALUES,
         Variant("drawn", knobs="default"),
-        Variant("aimed", knobs="low"),
+        Variant("combined", knobs="lowest", appends=True),
         Variant("combined", knobs="even low", appends=True),
         Variant("narrow", knobs="even low", appends=True, theme="recoveries"),
         Variant("combined", knobs="low"),

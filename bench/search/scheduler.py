@@ -153,8 +153,9 @@ class Scheduler:
             ledger.add(self._variants[number].kind, *self._outcome(number))
         if ended and reached is not None:
             turns = self._turns_after[max(ended)]
-            turns.update([kind for kind in self._rotation.first_kinds(turns) if self._is_skipped(kind)])
-            settled = tuple(sorted({*self._table.position.settled, *reached, *ledger.avoided}))
+            skipped = [*filter(self._is_skipped, STRATEGIES)]
+            turns.update([kind for kind in self._rotation.first_kinds(turns) if kind in skipped])
+            settled = tuple(sorted({*self._table.position.settled, *reached, *ledger.avoided, *skipped}))
             self._table.position = SearchPosition(dict(turns), ledger.leads(), dict(ledger.pairs), settled)
         self._table.tried.update(stalls.tried)  # `__init__` moved the suspension points to the ledger.
         self._table.failing.update(stalls.failing)

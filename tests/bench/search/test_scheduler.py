@@ -249,7 +249,7 @@ def test_a_resumed_campaign_makes_the_same_runs_and_counts_no_try_twice(tmp_path
 
 
 def test_search_coverage_persists_across_searches(tmp_path):
-    aimed = len(of_kind(search(tmp_path, seeds=11), "aimed"))
+    aimed = len(of_kind(search(tmp_path, seeds=9), "aimed"))
     assert dict(of_kind(search(tmp_path, seeds=2), "aimed")[0].plan.aim.tried)["common"] == aimed > 1
 
 

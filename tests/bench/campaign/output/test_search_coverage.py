@@ -87,8 +87,9 @@ def test_a_continued_search_neither_promises_nor_repeats_a_run_that_the_first_ha
 
     single = etcd(servers=1)
     assert search([single], 4, row_of, tmp_path)[0][1].endswith("About 1 more run would reach this (--seeds 1)")
-    [tried], _ = search([single], 1, row_of, tmp_path)
-    assert "large values" in tried
+    lines, _ = search([single], 1, row_of, tmp_path)
+    assert "large values" in lines[0]
+    assert not [line for line in lines if line.startswith("Not reached")]
 
 
 def test_a_pass_names_what_the_declaration_rules_out():
