@@ -3,38 +3,14 @@
 With `--control`, the fsync succeeds, and the server starts again. `CLASSPATH` selects another ZooKeeper than Debian's.
 """
 
-import os
-import re
 import signal
-import socket
 import sys
 
-from harness import HOST, Server, free_port, repeat, until
-
-CLASSPATH = os.environ.get("CLASSPATH", "/usr/share/java/zookeeper.jar:/usr/share/java/slf4j-simple.jar")
-JAVA = ("java", "-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", CLASSPATH)
-SETTINGS = f"""tickTime=1000
-initLimit=10
-syncLimit=5
-clientPortAddress={HOST}
-admin.enableServer=false
-4lw.commands.whitelist=srvr
-"""
+from harness import repeat, until
+from zookeeper_cluster import ZooKeeper
 
 
-class ZooKeeper(Server):
-    def __init__(self, folder, number, members):
-        super().__init__(folder / f"n{number}", *JAVA, "org.apache.zookeeper.server.quorum.QuorumPeerMain", "zoo.cfg")
-        self.port, self.data = free_port(), self.folder / "version-2"
-        (self.folder / "myid").write_text(f"{number}\n")
-        (self.folder / "zoo.cfg").write_text(f"{SETTINGS}dataDir={self.folder}\nclientPort={self.port}\n{members}")
-
-    def mode(self):
-        """Returns "leader" or "follower", or "" while the server does not serve clients."""
-        with socket.create_connection((HOST, self.port), timeout=5) as connection:
-            connection.sendall(b"srvr")
-            return "".join(re.findall(r"Mode: (\w+)", connection.makefile().read()))
-
+class Member(ZooKeeper):
     def start_election(self, *wrapper):
         self.log.write_text("")
         self.start(*wrapper)
@@ -53,8 +29,7 @@ class ZooKeeper(Server):
 
 
 def steps(folder):
-    members = "".join(f"server.{number}={HOST}:{free_port()}:{free_port()}\n" for number in (1, 2, 3))
-    n1, n2, n3 = (ZooKeeper(folder, number, members) for number in (1, 2, 3))
+    n1, n2, n3 = Member.cluster(folder)
     n3.start()  # The first start creates the epoch files. The next write of `acceptedEpoch` follows an election.
     until((n3.data / "acceptedEpoch").exists)
     n3.kill()

@@ -1,0 +1,1 @@
+../shared/zookeeper_cluster.py
