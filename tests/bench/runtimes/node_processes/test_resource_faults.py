@@ -84,7 +84,7 @@ def test_a_slow_server_may_be_paused_and_killed_and_is_slow_again_when_it_is_bac
 @pytest.mark.slow
 def test_a_server_is_not_made_slow_twice(driver: Driver) -> None:
     driver.begin("cpu.slow", "s1", rate=0.1)
-    assert driver.begin("cpu.slow", "s1", rate=0.1).downgraded == "no server is left to hit"
+    assert driver.begin("cpu.slow", "s1", rate=0.1).downgraded == "s1 already has such a fault"
     assert driver.begin("cpu.slow", "all", rate=0.1).nodes == ("s2",)
 
 
