@@ -10,7 +10,7 @@ from typing import Final
 
 from splitbrain.support.processor_time import processor_time
 
-from .runner.main_loop import Progress
+from .runner.progress import Progress
 
 CHECK_INTERVAL_SECONDS: Final = 0.25
 """The interval between checks of a rerun's CPU time, in seconds."""

@@ -40,7 +40,8 @@ from .grouping.examples import ExampleSaver
 from .grouping.tally import Tally
 from .output import terminal
 from .output.page import overview, redirect_to
-from .session import CampaignSession, Screen
+from .screen import Screen
+from .session import CampaignSession
 from .tracking.campaign_run import CampaignRun
 from .tracking.failure_db import FailureDatabase, as_text
 from .tracking.retention import load_failure_db, prune
@@ -207,7 +208,7 @@ def _create_executor(
     limits = settings.limits
     if settings.cluster is None:
         concurrency = 1 if all(job.is_real_time for job in plan.tests) else settings.jobs
-        return Pool(concurrency, limits, early=early, on_slow_run=console.note), concurrency
+        return Pool(concurrency, limits, early=early, on_slow_run=console.note, on_note=console.note), concurrency
     from .execution.dask_pool import Cluster  # Dask is optional.
 
     bundle = (bundler or Bundler(plan.tests, limits, console.note)).bundle

@@ -22,11 +22,10 @@ from splitbrain.support.interrupts import INTERRUPTS
 from splitbrain.support.processor_time import processor_time
 
 from ..definition.catalogue import SYSTEMS
-from ..pipeline.run import KEEPS_FAILURE, Progress, RunResult
+from ..pipeline.run import Progress, RunResult
 from ..pipeline.slow_run import explaining_slow_run
 from ..runner.preparation import provenance_of
 from ..runtimes.registry import runtime_kind_for
-from ..search.search_run import LOCALIZATION_SECONDS
 from ..storage.run_directory import run_path
 from .execution.early_verdicts import EarlyVerdicts
 from .execution.forecast import Outlook
@@ -58,7 +57,7 @@ class SeriesReporter(Protocol):
     @property
     def is_complete(self) -> bool: ...
     def on_result(self, row: ResultRow) -> None: ...
-    def on_early_failure(self, row: ResultRow) -> None: ...
+    def on_early_failure(self, row: ResultRow, *, localizes: bool) -> None: ...
 
 
 class ProgressLine(Protocol):
@@ -86,7 +85,7 @@ class SeriesRunner:
         self._progress = progress
         self._early = EarlyVerdicts()
         self._early.show = self._show_early
-        self._in_process = InProcessExecutor(progress, self._early)
+        self._in_process = InProcessExecutor(progress, self._early, progress.note)
         self._processes = 1 if first.is_real_time else processes
         self._has_slow_run = False
         self._start_cpu = processor_time()
@@ -148,7 +147,6 @@ class SeriesRunner:
     def _run_in_workers(self, jobs: Iterator[Job]) -> None:
         test = self._first.test
         series = self._series
-        self._progress(Progress("running", 0, 0))
         # Fork the workers only for bundled code. A user's code may have threads or connections.
         is_bundled = test.system in SYSTEMS and ":" not in test.workload
         earlier_runs = set((series.runs / self._campaign).glob("*"))
@@ -159,20 +157,29 @@ class SeriesRunner:
             if not row.passed:
                 unpassed.append(row)
             self._on_result(row)
-            if not self._early.unfinished():
-                self._progress(Progress("running", 0, 0))
             if series.failure is not None and not had_failure:
                 pool.interrupt()  # Only later seeds still run.
 
+        def may_start() -> bool:
+            _, progress = pool.oldest_progress or (None, Progress("running", 0, 0))
+            self._progress(progress)
+            return self._may_start()
+
+        pool = Pool(
+            self._processes,
+            forking=self._progress.silent if is_bundled else None,
+            early=self._early,
+            on_slow_run=self._on_slow_run,
+            on_note=self._progress.note,
+        )
         try:
-            forking = self._progress.silent if is_bundled else None
-            with Pool(self._processes, forking=forking, early=self._early, on_slow_run=self._on_slow_run) as pool:
+            with pool:
                 try:
                     # Defer Ctrl-C until `_may_start`, where the pool is consistent and can still be used.
                     with INTERRUPTS.deferred():
                         search = self._search
                         # Without look-ahead, seeds start in order, so none is skipped before the first failure.
-                        run_jobs(jobs, pool, on_result, self._may_start, search.planned, search.is_ready, look_ahead=0)
+                        run_jobs(jobs, pool, on_result, may_start, search.planned, search.is_ready, look_ahead=0)
                 except KeyboardInterrupt:
                     pool.interrupt()
                     run_jobs((), pool, on_result, self._may_start)  # Collect the results of the running jobs.
@@ -203,13 +210,7 @@ class SeriesRunner:
         """Report a failure of external servers immediately, because its reruns can take minutes."""
         if runtime_kind_for(self._first.test).is_expensive:
             with INTERRUPTS.deferred(), self._progress.silent():
-                self._series.on_early_failure(row)
-            localization = (
-                f"locate the failure (at most {LOCALIZATION_SECONDS:g} s of CPU time) and " if row.plan else ""
-            )
-            self._progress(
-                Progress(f"rerunning seed {row.seed} to {localization}record its trace", 0, 0, KEEPS_FAILURE)
-            )
+                self._series.on_early_failure(row, localizes=self._first.diagnoses)
 
     def _on_slow_run(self, note: str) -> None:
         if not self._has_slow_run:

@@ -2,7 +2,7 @@
 
 1. Rerun the failures of earlier campaign runs, to see whether they are fixed.
 2. Run the planned tests. The tally puts equal failures in one *bucket*, and keeps the simplest runs as its *examples*.
-   Then save one passing run of each system that did not fail, and print the table.
+   Then localize the postponed failures, save one passing run of each system that did not fail, and print the table.
 3. Rerun the examples' faults with other seeds, to measure how often they fail, unless the tests fail often enough.
 4. Save and shrink the examples.
 
@@ -12,12 +12,12 @@ soon as it fails, and a final row after analyzing the failure. If that analysis 
 """
 
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from math import inf
 from pathlib import Path
 from shutil import rmtree
-from typing import Final, Protocol
+from typing import Final
 
 from msgspec import UNSET
 from msgspec.structs import asdict, replace
@@ -33,40 +33,24 @@ from splitbrain.support.interrupts import INTERRUPTS
 from ..checking.decision import Explanation, Observed, decide
 from ..runtimes.registry import runtime_kind_for
 from ..secondary_failures import PARTIAL_WORKLOAD_WARNING
-from ..storage.file_names import HELD, RERUNS
-from ..storage.run_directory import run_path
-from .execution.early_verdicts import EarlyVerdicts, early_sentence, is_certain
+from ..storage.file_names import RERUNS
+from ..storage.run_directory import LOGS, run_path
+from .execution.early_verdicts import EarlyVerdicts, early_sentence, is_certain, logs_notice
 from .execution.job import OUT_OF_TIME, Job
 from .execution.loop import Executor, run_jobs
+from .execution.postponed_failures import PostponedFailures
 from .execution.row import RerunRow, ResultRow
 from .execution.search_jobs import SearchJobs
 from .execution.store import RowWriter, holding_path, read_rows
 from .grouping.examples import ExampleSaver, move_example, remove_replaced_examples
 from .grouping.signature import FailureSignature
-from .grouping.tally import Tally
 from .output import terminal
+from .screen import ProgressLine, Screen
 from .tracking.campaign_run import CampaignRun
 from .tracking.reruns import RerunJobs
 
-LIVE_INTERVAL_SECONDS: Final = 0.2
-LOG_INTERVAL_SECONDS: Final = 60.0
-MAX_LOG_INTERVAL_SECONDS: Final = 600.0
-"""When the output is not a terminal, the interval between progress reports doubles up to this maximum."""
 RERUN_TIME_FRACTION: Final = 0.25
-"""The fraction of the remaining time for rerunning examples with other seeds, both before and after the tests."""
-
-
-class Screen(Protocol):
-    """The terminal. `set_progress` sets the progress line, which the other methods clear."""
-
-    @property
-    def is_live(self) -> bool: ...
-    def set_progress(self, text: str) -> None: ...
-    def clear(self) -> None: ...
-    def show(self, lines: Sequence[Line]) -> None: ...
-    def show_table(self, tally: Tally) -> None: ...
-    def announce(self, text: str) -> None: ...
-    def warn(self, text: str) -> None: ...
+"""The fraction of the remaining time for a localization, or for rerunning examples with other seeds."""
 
 
 class CampaignSession:
@@ -91,6 +75,8 @@ class CampaignSession:
         self._store = store
         self._tally = tally = campaign_run.tally
         self._reruns = RerunJobs(campaign_run)
+        self._postponed = PostponedFailures()
+        self._shown_logs: set[int] = set()
         self._done = set[int]()
         self.inputs: dict[str, str] = {}  # the hashes of the project files that runs have read
         for row in read_rows(campaign_run.directory):  # Catch up with earlier sessions.
@@ -112,8 +98,6 @@ class CampaignSession:
         self._earlier_runs = tally.count
         self._started_at = time.monotonic()
         self._screen = screen
-        self._report_interval = LIVE_INTERVAL_SECONDS if self._screen.is_live else LOG_INTERVAL_SECONDS
-        self._next_report_at = self._started_at + self._report_interval
 
     def plan_line(self, where: str) -> str:
         """Return the line that announces the campaign plan."""
@@ -134,6 +118,7 @@ class CampaignSession:
 
         If results can no longer be written, stop and set `problem`.
         """
+        self._progress_line = ProgressLine(self._screen, executor, self._tally)
         try:
             # Defer Ctrl-C to the polling callbacks, so that every stored row is also counted.
             with INTERRUPTS.deferred():
@@ -141,20 +126,17 @@ class CampaignSession:
                 self._run_reruns(
                     "trying earlier failures with other seeds", executor, self._reruns.other_seeds, self._seconds_left()
                 )
-                jobs = map(self._with_storage, self._plan.remaining_jobs(self._done))
-                search = self._search
-                run_jobs(jobs, executor, self._on_result, self._may_start_test, self._planned, search.is_ready)
-                search.save()
-                self._save_passing_examples(executor)
+                run_jobs(self._tests(), executor, self._on_result, self._may_start_test, self._planned, self._is_ready)
+                self._search.save()
                 self._tests_ended = self.seconds
+                self._localize_postponed(executor)
+                self._save_passing_examples(executor)
                 with suppress(OSError):  # A closed pipe must not keep the failures from being saved.
                     self.show_table()
                 if self._saver.examples:
-                    self._run_reruns(
-                        "measuring failure rates", executor, self._reruns.measurements, self._seconds_left()
-                    )
+                    self._run_reruns("measuring failure rates", executor, self._measurements, self._seconds_left())
                     self._save_examples(executor)
-                rmtree(self._campaign_run.directory / HELD, ignore_errors=True)
+                self._saver.remove_held_runs()
         except KeyboardInterrupt:
             self._count_unfinished()
             return True
@@ -164,6 +146,8 @@ class CampaignSession:
             return True
         except RunDirectoryError as error:
             self.problem = str(error)
+        finally:
+            self._count_postponed()  # No error may turn a failure into a pass.
         return False
 
     def show_table(self) -> None:
@@ -184,6 +168,14 @@ class CampaignSession:
         finally:
             self._screen.clear()
 
+    def _tests(self) -> Iterator[Job]:
+        for job in self._plan.remaining_jobs(self._done):
+            yield from self._postponed.due_jobs()
+            yield replace(self._with_storage(job), skips_diagnosis=True)
+
+    def _is_ready(self, job: Job) -> bool:
+        return job.number in self._postponed or self._search.is_ready(job)
+
     def _with_storage(self, job: Job) -> Job:
         """Choose the job's storage. A real-time run cannot be reproduced, so it is saved as it runs."""
         if not job.is_real_time:
@@ -197,8 +189,43 @@ class CampaignSession:
         return replace(job, directory=str(directory))
 
     def _planned(self, job: Job) -> Job:
+        if job.number in self._postponed:
+            return self._with_time_limit(job)
         self._jobs[job.number] = self._search.planned(job)
         return self._jobs[job.number]
+
+    def _with_time_limit(self, localization: Job) -> Job:
+        left = self._seconds_left()
+        return localization if left is None else replace(localization, wall_seconds=RERUN_TIME_FRACTION * max(1, left))
+
+    def _localize_postponed(self, executor: Executor) -> None:
+        """Localize the postponed failures as far as the time allows, and count all of them."""
+        jobs = self._postponed.remaining_jobs()
+
+        def progress() -> str:
+            done = len(jobs) - len(self._postponed.rows)
+            return terminal.step_progress("locating failures", done, len(jobs), self.seconds, self._seconds_left())
+
+        def has_time() -> bool:
+            self._poll(progress)
+            left = self._seconds_left()
+            # The job first repeats its run, and the failure must still be saved afterwards.
+            needed = 3 * min((row.seconds for row in self._postponed.rows), default=0)
+            return self._postponed.has_time and (left is None or left > needed)
+
+        run_jobs(jobs, executor, self._on_result, has_time, self._with_time_limit)
+        self._count_postponed()
+
+    def _count_postponed(self) -> None:
+        with INTERRUPTS.deferred():
+            for row in self._postponed.abandon():
+                try:
+                    self._count_test(row)
+                except RunDirectoryError as error:
+                    self.problem = str(error)
+
+    def _measurements(self) -> list[Job]:
+        return [job for job in self._reruns.measurements() if self._saver.has_optional_reruns(job)]
 
     def _run_reruns(
         self, step: str, executor: Executor, next_round: Callable[[], list[Job]], seconds_left: float | None
@@ -214,8 +241,7 @@ class CampaignSession:
             )
 
         def has_time() -> bool:
-            INTERRUPTS.raise_if_pending()
-            self._report(progress)
+            self._poll(progress)
             return self.seconds < deadline
 
         while has_time() and (jobs := next_round()):
@@ -230,6 +256,13 @@ class CampaignSession:
         if has_reruns and is_first_run and not self._is_counted(row) and announcement not in self._announced:
             self._announced.add(announcement)
             self._screen.announce(f"{self._tally.name_of(row.system)}: {early_sentence(row)}")
+            self._show_logs(row)
+
+    def _show_logs(self, row: ResultRow) -> None:
+        held = holding_path(self._campaign_run.directory, row.number)
+        if row.number not in self._shown_logs and (held / LOGS).is_dir():
+            self._shown_logs.add(row.number)
+            self._screen.announce(logs_notice(held))
 
     def _is_counted(self, row: ResultRow) -> bool:
         """Return whether the tally already has a failure with this system and origin."""
@@ -239,9 +272,10 @@ class CampaignSession:
     def _count_unfinished(self) -> None:
         """Count the early failures of the jobs that Ctrl-C or a lost cluster aborted."""
         with INTERRUPTS.deferred():
+            self._count_postponed()
             for row in self._early.unfinished():
                 if row.number >= 0 and row.number not in self._done:
-                    self._on_result(row)
+                    self._count_test(row)
 
     def _on_rerun_result(self, row: ResultRow) -> None:
         rerun = self._reruns.as_rerun_row(row)
@@ -251,8 +285,19 @@ class CampaignSession:
             self._handle_secondary_failures(int(rerun.of), [rerun])
 
     def _on_result(self, row: ResultRow) -> None:
-        self._done.add(row.number)
+        if row.number in self._postponed:
+            self._count_test(self._postponed.finish(row))
+            return
         self._search.on_result(row)
+        job = self._jobs[row.number]
+        localizes = self._saver.has_optional_reruns(job) or self._campaign_run.tracks_crash_points(row)
+        if localizes and self._postponed.postpone(job, row):
+            self._early.discard(row)
+        else:
+            self._count_test(row)
+
+    def _count_test(self, row: ResultRow) -> None:
+        self._done.add(row.number)
         # To keep the results file small, a row stores only the inputs and coverage that no earlier row has.
         new_inputs = {path: digest for path, digest in (row.inputs or {}).items() if path not in self.inputs}
         self.inputs |= new_inputs
@@ -314,6 +359,7 @@ class CampaignSession:
         store.write(row)  # The row is counted first, in case the disk is full.
         if new_bucket is not None:
             self._screen.show(terminal.first_occurrence_lines(new_bucket))
+            self._show_logs(row)
 
     def _save_passing_examples(self, executor: Executor) -> None:
         """Rerun the passing examples to save them. If the system is not deterministic, they may fail, which counts."""
@@ -332,8 +378,7 @@ class CampaignSession:
                 rmtree(row.directory, ignore_errors=True)
 
         def poll() -> bool:
-            INTERRUPTS.raise_if_pending()
-            self._report(self._progress)
+            self._poll(self._progress)
             return True
 
         run_jobs(jobs.values(), executor, on_result, poll)
@@ -372,8 +417,7 @@ class CampaignSession:
             return terminal.step_progress(step, len(durations), len(directories), self.seconds, self._seconds_left())
 
         def poll() -> bool:
-            INTERRUPTS.raise_if_pending()
-            self._report(progress)
+            self._poll(progress)
             return True
 
         def has_time() -> bool:
@@ -391,24 +435,17 @@ class CampaignSession:
         remove_replaced_examples(directory, self._plan, self._tally)
 
     def _may_start_test(self) -> bool:
-        INTERRUPTS.raise_if_pending()
-        self._report(self._progress)
-        if self._max_failures is not None and self._tally.failures >= self._max_failures:
+        self._poll(self._progress)
+        postponed = self._postponed.rows
+        if self._max_failures is not None and self._tally.failures + len(postponed) >= self._max_failures:
             return False
         left = self._seconds_left()
-        return left is None or left > self._saver.reserved_seconds() + self._tally.slowest_test_seconds
+        return left is None or left > self._saver.reserved_seconds(postponed) + self._tally.slowest_test_seconds
 
-    def _report(self, progress: Callable[[], str]) -> None:
-        """Show the progress if a report is due."""
-        now = time.monotonic()
-        if now >= self._next_report_at:
-            self._screen.set_progress(progress())
-            self._report_interval = (
-                self._report_interval
-                if self._screen.is_live
-                else min(2 * self._report_interval, MAX_LOG_INTERVAL_SECONDS)
-            )
-            self._next_report_at = now + self._report_interval
+    def _poll(self, describe_step: Callable[[], str]) -> None:
+        """Raise a deferred Ctrl-C, and update the progress line."""
+        INTERRUPTS.raise_if_pending()
+        self._progress_line.update(describe_step)
 
     def _seconds_left(self) -> float | None:
         """Return the seconds until the time limit, or None if there is no limit."""
@@ -419,8 +456,8 @@ class CampaignSession:
         text = terminal.progress(
             self._tally, self._tally.count - self._earlier_runs, self._plan.size, seconds, self._seconds_left()
         )
-        failed = sum(bool(row.found_by) for row in self._early.unfinished())
-        return f"{text}; rerunning {pluralize(failed, 'failed run')}" if failed else text
+        failed = {row.number for row in (*self._early.unfinished(), *self._postponed.rows) if row.found_by}
+        return f"{text}; {pluralize(len(failed), 'more run')} failed and will be rerun" if failed else text
 
     @property
     def saving_seconds(self) -> float:

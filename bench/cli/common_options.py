@@ -78,7 +78,8 @@ def shrinking(command: F, default: str = "10s") -> F:
         default=True,
         envvar="SPLITBRAIN_SHRINK",
         show_envvar=True,
-        help="Shrink a failed simulated run before explaining it (on by default).",
+        help="Shrink a failed simulated run before explaining it (on by default). In a search of external programs, "
+        "--no-shrink also skips the other optional reruns.",
     )
     @duration_option("--shrink-time", default=default, may_be_zero=True, help="Maximum CPU time for shrinking one run.")
     @wraps(command)

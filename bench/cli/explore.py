@@ -21,7 +21,7 @@ from ..model_checking.problem import Bounds, Problem
 from ..model_checking.traces import as_test, format_result
 from ..pipeline.run import Recording
 from ..regression.regression_test import regression_test_source
-from ..runner.main_loop import Progress
+from ..runner.progress import Progress
 from ..runner.replay_command import replay_command
 from ..storage.run_directory import link_latest, run_path
 from . import completion, former_names

@@ -125,7 +125,7 @@ def rerun_saved(test: Test, path: Path, time_budget: TimeBudget, progress: Calla
 
     def show(status: Progress) -> None:
         time_budget.check(status)
-        progress(Progress("rerunning before shrinking", status.now, status.operations, f"{total_note}Ctrl-C keeps it"))
+        progress(status.within("rerunning before shrinking", f"{total_note}Ctrl-C keeps it"))
 
     recording = Recording(read_plan(path), replay_command(path) if results is None else results.record.command)
     return run(test, progress=show, recording=recording)

@@ -18,14 +18,13 @@ from msgspec.structs import replace
 
 from splitbrain.errors import ContractError
 from splitbrain.reports.formatting.labels import verdict_label
-from splitbrain.reports.metrics.search_cost import SearchCost
 from splitbrain.reports.model.failure import CONTROL_PENDING_WARNING
 from splitbrain.reports.terminal.brief import command_line
 from splitbrain.reports.terminal.line import TONES, Line
 from splitbrain.support import shell
 from splitbrain.support.units import SECOND
 
-from ..campaign.execution.early_verdicts import early_sentence, is_certain
+from ..campaign.execution.early_verdicts import early_sentence, is_certain, logs_notice
 from ..campaign.execution.row import NOT_STARTED, ResultRow
 from ..campaign.grouping.tally import Tally
 from ..campaign.output.terminal import format_verdict_counts, ignored_lines, totals
@@ -34,7 +33,7 @@ from ..checking.command_result import RUNS_PER_INCONCLUSIVE
 from ..definition.catalogue import declared_name
 from ..exit_codes import INVALID, NOT_A_PASS, VALID, worst
 from ..secondary_failures import secondary_failure_lines
-from ..storage.run_directory import link_latest
+from ..storage.run_directory import LATEST, LOGS, link_latest
 from .run_output import failure_notice
 from .terminal import announce, show
 from .verbosity import verbosity
@@ -74,6 +73,7 @@ class Series:
         # The failure that `on_early_failure` has announced.
         self._announced: ResultRow | None = None
         self._has_output = False
+        self._has_shown_logs = False
 
     @property
     def count(self) -> int:
@@ -104,20 +104,22 @@ class Series:
         while self.count in self._buffered:
             self._show(self._buffered.pop(self.count))
 
-    def on_early_failure(self, row: ResultRow) -> None:
+    def on_early_failure(self, row: ResultRow, *, localizes: bool) -> None:
         """Announce the first failure while its job still runs, and once more when it has become certain."""
-        if row.directory and not self.tally.failures:
-            link_latest(self.runs, Path(row.directory))
         if self._announced is None or (is_certain(row) and not is_certain(self._announced)):
             self._announced = row
             # Reruns will look for the cause, unless the failure goes straight to the shrinker.
-            localizing_kinds = ("aimed", "walk", "stall", "narrow", "combined")
-            will_rerun = is_certain(row) and isinstance(row.effort, SearchCost) and row.effort.kind in localizing_kinds
+            will_rerun = localizes and is_certain(row) and row.can_be_localized
             is_brief = is_certain(row) and not self._verbose
             notice = failure_notice(row.seed_label, row.found_by) if is_brief else early_sentence(row)
             announce(notice)
             if will_rerun:
                 announce(RERUN_NOTICE)
+        if row.directory and not self.tally.failures:
+            link_latest(self.runs, Path(row.directory))  # The reruns replace the directory, but this link follows.
+            if not self._has_shown_logs and (self.runs / LATEST / LOGS).is_dir():
+                self._has_shown_logs = True
+                announce(logs_notice(self.runs / LATEST))
 
     def close(self) -> None:
         """Print the results that are still buffered behind an unfinished run, and then the totals."""

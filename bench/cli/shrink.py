@@ -32,8 +32,8 @@ from ..pipeline.run import RunResult
 from ..pipeline.run_writer import results_of
 from ..regression.regression_test import regression_test_source
 from ..regression.stored_test import run_stored
-from ..runner.main_loop import Progress
 from ..runner.preparation import provenance_of, resolve
+from ..runner.progress import Progress
 from ..runtimes.registry import runtime_kind_for
 from ..secondary_failures import secondary_failure_lines
 from ..shrinking.checkpoint import save_original

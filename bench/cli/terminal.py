@@ -9,9 +9,8 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING
 
-from splitbrain.reports.formatting.text import pluralize, printable
+from splitbrain.reports.formatting.text import printable
 from splitbrain.reports.terminal.line import STYLES, Line, paint
-from splitbrain.support.units import SECOND
 
 from ..definition.paths import display_path as display_path
 from .output import echo
@@ -20,7 +19,7 @@ from .verbosity import verbosity
 if TYPE_CHECKING:
     from rich.live import Live
 
-    from ..pipeline.run import Progress
+    from ..runner.progress import Progress
 
 LIVE_INTERVAL_SECONDS = 0.1
 """Seconds between two updates of the progress on a terminal."""
@@ -31,16 +30,6 @@ COLOURS = ("FORCE_COLOR", "TTY_COMPATIBLE")
 """Environment variables that force terminal-style output."""
 
 ANSI = {"bold": "1", "dim": "2", "red": "31", "green": "32", "yellow": "33", "cyan": "36"}
-
-PHASE_LABELS = {
-    "warm-up": "warming up",
-    "faults": "running the workload",
-    "probes": "checking recovery",
-    "away": "checking availability",
-    "final": "running final operations",
-    "writes": "checking recovery",
-}
-"""Labels for the phases in which clients send requests."""
 
 
 class Status:
@@ -147,20 +136,9 @@ class Reporter:
         while not self._closed.wait(interval):
             interval = min(interval * 1.5, max_interval)
             if self._progress is not None:
+                text = self._progress.text(time.monotonic() - self._phase_started_at)
                 with self._lock, suppress(OSError):
-                    self._status.set_progress(f"{self.label}: {self._describe(self._progress)}")
-
-    def _describe(self, progress: "Progress") -> str:
-        if progress.phase in PHASE_LABELS:
-            return (
-                f"{pluralize(progress.operations, 'operation')}, {PHASE_LABELS[progress.phase]}, "
-                f"{progress.now / SECOND:.1f} s into the run"
-            )
-        operations = f", {pluralize(progress.operations, 'operation')}" if progress.operations else ""
-        waits = f" ({progress.waits})" if progress.waits else ""
-        seconds = time.monotonic() - self._phase_started_at
-        phase = "checking" if progress.phase == "judging" else progress.phase
-        return f"{phase}{operations}{f', {seconds:.0f} s elapsed' if seconds >= 1 else ''}{waits}"
+                    self._status.set_progress(f"{self.label}: {text}")
 
 
 @contextmanager

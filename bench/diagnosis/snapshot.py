@@ -16,9 +16,10 @@ from splitbrain.histories.history import History
 from splitbrain.reports.formatting.times import TimeFormat
 from splitbrain.reports.model.record import Crash
 
-from ..runner.main_loop import Ending, EventRecorder, Progress, drive, live_checker_for
+from ..runner.main_loop import Ending, EventRecorder, drive, live_checker_for
 from ..runner.operation_times import narrowed
 from ..runner.prepared_run import PreparedRun
+from ..runner.progress import Progress
 from ..runner.runner import Runner
 from ..runtimes.kind import RuntimeConfig
 from ..runtimes.nested_loop import own_loop

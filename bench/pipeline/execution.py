@@ -21,9 +21,10 @@ from ..checking.runs.finished_run import FinishedRun, RunnerSummary
 from ..checking.runs.live_check import LiveChecker
 from ..definition.catalogue import TESTS, has_bundled_client
 from ..diagnosis.servers import with_contacts
-from ..runner.main_loop import EventRecorder, Progress, drive, live_checker_for
+from ..runner.main_loop import EventRecorder, drive, live_checker_for
 from ..runner.operation_times import narrowed
 from ..runner.prepared_run import PreparedRun
+from ..runner.progress import Progress
 from ..runner.run_record import group_name_warnings, warnings_of
 from ..runner.runner import Runner
 from ..runtimes.kind import RuntimeConfig

@@ -10,6 +10,7 @@ import msgspec
 
 from splitbrain.checkers.checker import Budget, budget_of
 from splitbrain.errors import RunDirectoryError
+from splitbrain.reports.model.checked_run import CheckedRun
 from splitbrain.reports.model.failure import has_same_failure
 from splitbrain.support.interrupts import INTERRUPTS
 from splitbrain.support.processor_time import processor_time
@@ -18,9 +19,9 @@ from splitbrain.systems.system import System
 
 from ..definition.test import Arguments, Test
 from ..exit_codes import VALID
-from ..runner.main_loop import Progress
 from ..runner.preparation import prepare, provenance_of
 from ..runner.prepared_run import PreparedRun
+from ..runner.progress import Progress
 from ..runner.replay_command import replay_command
 from ..storage.run_directory import StoredTest
 from ..time_budget import process_tree_cpu_seconds
@@ -47,6 +48,7 @@ def run(
     recording: Recording | None = None,
     trials: bool = True,
     short_trace: bool = False,
+    diagnose: bool = True,
     system: str | System | None = None,
     **options: Unpack[Arguments],
 ) -> RunResult:
@@ -75,6 +77,8 @@ def run(
         recording: A recorded run whose fault schedule replaces the seed's.
         trials: Whether to rerun a saved simulated failure to find the required faults.
         short_trace: Whether to trace Python nodes only around the counterexample, which is faster.
+        diagnose: Whether to rerun a saved failure of external programs, to record source lines and to check that it
+            replays exactly.
         system: An alternative to `test`.
         options: The arguments of `Test`.
     """
@@ -94,6 +98,7 @@ def run(
         recording=recording,
         find_required_faults=trials,
         short_trace=short_trace,
+        diagnose=diagnose,
     )
     return _run_steps(test, settings)
 
@@ -155,20 +160,14 @@ def save_with_rerun(result: RunResult, directory: Path) -> RunResult:
 
 
 def store(result: RunResult, directory: Path) -> RunResult:
-    """Save a run's history, results and report without rerunning it. Write errors are returned in `unwritten`."""
+    """Save a run's history, results, report and logs without a rerun. Write errors are returned in `unwritten`."""
     prepared = prepare(result.test, result.plan)
     try:
         with INTERRUPTS.deferred():
             stored_test = with_inputs(_stored_test(prepared), result.files_read)
-            path, record = write_finished(
-                directory,
-                stored_test,
-                result.plan,
-                result.record,
-                result.history,
-                result.verdicts,
-                prepared.workload.checkers,
-            )
+            checked = CheckedRun(result.record, result.history, result.verdicts)
+            checkers = prepared.workload.checkers
+            path, record = write_finished(directory, stored_test, result.plan, checked, checkers, result.logs)
     except RunDirectoryError as error:
         return replace_data(result, directory=None, unwritten=(*result.unwritten, str(error)))
     return replace_data(

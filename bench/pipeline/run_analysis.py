@@ -35,8 +35,9 @@ from ..checking.runs.run_metrics import RunMetrics
 from ..checking.stages import Verdicts, check_in_stages
 from ..definition.workload import Workload
 from ..diagnosis.servers import servers_of
-from ..runner.main_loop import INTERRUPTED_BY_USER, Progress
+from ..runner.main_loop import INTERRUPTED_BY_USER
 from ..runner.prepared_run import PreparedRun
+from ..runner.progress import Progress
 from ..runner.replay_command import replay_guarantee
 from ..runner.run_record import record_of, with_location
 from .execution import ExecutedRun
@@ -216,7 +217,7 @@ class RunAnalysis:
 
     def _with_source_lines(self, cpu_seconds: float) -> "tuple[Explained | None, bool]":
         """The replay that records source lines also serves as the determinism check, if it is identical."""
-        if self._trace is None or not self._finished.runtime.trace.server_files():
+        if not self._settings.diagnose or self._trace is None or not self._finished.runtime.trace.server_files():
             return None, False
         from ..diagnosis.source_lines import with_source_lines  # Its libraries exist only where the tracer does.
         from .replay_check import needs_rerun
@@ -228,9 +229,11 @@ class RunAnalysis:
 
     def _check_determinism(self, *, is_verified: bool) -> None:
         """Record how exactly a failure of external programs replays, and how a rerun differed."""
-        from .replay_check import verified_guarantee  # Only failures need it.
+        from .replay_check import needs_rerun, verified_guarantee  # Only failures need it.
 
         record = self.result.record
+        if not self._settings.diagnose and needs_rerun(self._finished, self._recording):
+            return
         announce = partial(self._on_progress, Progress("rerunning to check determinism", 0, 0, KEEPS_FAILURE))
         guarantee, differences = verified_guarantee(
             self._prepared, self._finished, self._recording, announce, is_verified=is_verified
@@ -267,6 +270,7 @@ class RunAnalysis:
             handlers=finished.runtime.handlers,
             files_read=finished.files_read,
             rejected=rejected_operations(finished.summary.exchanges),
+            logs={} if record.grade == "valid" or writer.path else finished.runtime.logs,
         )
         self.has_failed = bool(self.result.found_by)
 

@@ -1,6 +1,6 @@
 """The result of a run, as the Python API returns it."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
@@ -53,6 +53,7 @@ class RunResult:
         files_read: The files of this machine that simulated programs have read.
         rejected: The indices of the operations to which a `store()` responded with an error.
         handlers: For simulated Python nodes, the names of the `reached` and `unreached` message handlers.
+        logs: The lines that each server logged, if the run did not pass and has no directory.
     """
 
     test: Test
@@ -72,6 +73,7 @@ class RunResult:
     files_read: tuple[str, ...] = field(default=(), compare=False)
     rejected: frozenset[int] = frozenset()
     handlers: HandlerCoverage | None = field(default=None, compare=False)
+    logs: Mapping[str, Sequence[str]] = field(default_factory=dict, compare=False)
 
     def __bool__(self) -> bool:
         """Whether the run is valid, so that `assert run(test)` works."""

@@ -15,8 +15,8 @@ from splitbrain.support.units import Duration
 from splitbrain.systems.system import System
 
 from ..definition.test import Arguments, Test
-from ..runner.main_loop import Progress
 from ..runner.prepared_run import PreparedRun
+from ..runner.progress import Progress
 from .run_result import RunResult
 
 
@@ -81,6 +81,7 @@ class RunSettings:
     recording: Recording | None
     find_required_faults: bool
     short_trace: bool
+    diagnose: bool
 
     @property
     def recorded_plan(self) -> Plan | tuple[Fault, ...] | None:

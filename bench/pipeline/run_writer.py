@@ -5,7 +5,7 @@ of the check, and `write_remaining` at the end. `write_finished` instead saves a
 """
 
 import shutil
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from types import TracebackType
 from typing import Final
@@ -68,12 +68,12 @@ def write_finished(
     requested_path: Path,
     stored_test: StoredTest,
     plan: Plan,
-    record: RunRecord,
-    history: History,
-    verdicts: Sequence[Verdict],
+    run: CheckedRun,
     checkers: Sequence[Checker],
+    logs: Mapping[str, Sequence[str]],
 ) -> tuple[Path, RunRecord]:
-    """Write the history, results and report of a finished run. Return the directory used and the stored record."""
+    """Write a finished run, without its events. Return the directory used and the stored record."""
+    record, history, verdicts = run.record, run.history, run.verdicts
     run_dir = RunDirectory(requested_path, stored_test, plan)
     if stored_test.test.plan or stored_test.test.requests:  # Command-line options cannot express these.
         record = replace(record, command=replay_command(run_dir.path))
@@ -81,6 +81,7 @@ def write_finished(
     run_dir.write_bytes(HISTORY, [jsonl.write(history)])
     run_dir.write_json(RESULTS, asdict(results_of(record, history, verdicts)) | {"verdicts": verdicts, "beyond": None})
     run_dir.write(REPORT, report_of(stored_test.test, CheckedRun(record, history, verdicts), checkers))
+    run_dir.write_logs(logs)
     return run_dir.path, record
 
 

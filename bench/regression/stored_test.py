@@ -11,6 +11,7 @@ failure is gone only if all of this holds:
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from itertools import chain
 from pathlib import Path
 from typing import Final, Literal
@@ -25,7 +26,7 @@ from splitbrain.reports.model.reason_codes import PARTIAL_WORKLOAD
 from ..checking.decision import Explanation, Observed, decide
 from ..definition.choices import with_choices
 from ..definition.test import Test
-from ..investigation import Investigation
+from ..investigation import Investigation, ProgressCallback
 from ..pipeline.run import RunResult, run
 from ..search.risky_settings import Run
 from ..search.strategies import controls_of
@@ -93,12 +94,13 @@ def run_stored(
     run_first: Run = run,
     has_controls: bool = True,
     runs_dir: Path | None = None,
-    on_variation: Callable[[int], None] = lambda _: None,
+    on_variation: Callable[[int, int], ProgressCallback | None] = lambda number, total: None,
 ) -> Assessment:
     """Run a test. If it passes and has a `failure`, search around it. The result is the same on any machine.
 
     `run_first` makes the recorded run, which gets no control runs unless it `has_controls`. Control runs that explain a
-    failure are saved in `runs_dir`. `on_variation` receives the number of each further run before it starts.
+    failure are saved in `runs_dir`. `on_variation` receives the number of each further run and their expected total,
+    and returns that run's progress callback.
     """
     first = run_controlled(test, run_first, runs_dir) if has_controls else run_first(test)
     if not permits_pass(first.record):
@@ -107,9 +109,11 @@ def run_stored(
         return _assess_alone(first)
 
     def run_variation(variation: Test) -> RunResult:
-        on_variation(len(passed) + 1)
-        return run_controlled(variation, run, runs_dir)
+        number = len(passed) + 1
+        progress = on_variation(number, max(number, expected_count))
+        return run_controlled(variation, partial(run, progress=progress), runs_dir)
 
+    expected_count = _variation_count(first.test, failure) if failure else 0
     passed: list[RunResult] = []
     for result in _further_runs(first, failure, run_variation):
         if not permits_pass(result.record):
@@ -149,6 +153,12 @@ def run_controlled(test: Test, run_first: Run, runs_dir: Path | None) -> RunResu
     return replace(result, interrupted=True) if guard.interrupted else result
 
 
+def _variation_count(test: Test, failure: StoredFailure) -> int:
+    """A lost crash point or an unserved request adds a few runs to this number."""
+    related = [] if failure.related_test is None else [failure.related_test, *variations(failure.related_test)]
+    return len([*variations(test), *related])
+
+
 def _further_runs(first: RunResult, failure: StoredFailure | None, run_variation: Run) -> Iterator[RunResult]:
     """Yield the runs around the recorded one, and then those around the related test."""
     yield from _runs_around(first, run_variation, failure)
@@ -161,7 +171,7 @@ def _further_runs(first: RunResult, failure: StoredFailure | None, run_variation
 def _runs_around(recorded: RunResult, run_variation: Run, failure: StoredFailure | None) -> Iterator[RunResult]:
     results = [recorded]
     retargeted = retargeted_runs(recorded, run_variation) if lost_sites(recorded) else ()
-    varied = map(run_variation, variations(recorded)) if failure else ()
+    varied = map(run_variation, variations(recorded.test, recorded.plan)) if failure else ()
     for result in chain(retargeted, varied):
         results.append(result)
         yield result

@@ -24,6 +24,7 @@ from msgspec.structs import replace
 from splitbrain.nemesis.cluster.suspension_points import STALL
 from splitbrain.nemesis.fault import Fault, Trigger
 from splitbrain.nemesis.injection.point_kinds import kind_of
+from splitbrain.nemesis.plan import Plan
 from splitbrain.nemesis.planning.planner import stalls_for
 from splitbrain.nemesis.search_tuning import MAX_CRASH_POINT_FAULTS
 from splitbrain.support.units import MILLISECOND
@@ -95,9 +96,8 @@ def retargeted_runs(result: RunResult, run: Run) -> Iterator[RunResult]:
         yield run(replace(test, schedule=tuple(schedule)))
 
 
-def variations(recorded: RunResult) -> Iterator[Test]:
-    """Yield the variations of a run's test."""
-    test = recorded.test
+def variations(test: Test, plan: Plan | None = None) -> Iterator[Test]:
+    """Yield the variations of a test. `plan` has the faults of its run, and does not affect their number."""
     counts = EXTERNAL_COUNTS if runtime_kind_for(test).is_expensive else PYTHON_COUNTS
     if test.trace:  # A trace fixes every event.
         return
@@ -111,7 +111,7 @@ def variations(recorded: RunResult) -> Iterator[Test]:
     for seed in range(FIRST_SEED, FIRST_SEED + seed_count):
         # Every second run keeps the recorded faults. The others draw their own, unless the test lists them.
         keeps_faults = seed % 2 == 0 and not (is_dense or test.schedule)
-        yield variation(replace(test, plan=recorded.plan) if keeps_faults else test, seed)
+        yield variation(replace(test, plan=plan) if keeps_faults else test, seed)
 
 
 def variation(test: Test, seed: int) -> Test:

@@ -78,6 +78,7 @@ class ClientPool:
         self.free_threads = list(range(test.clients))
         self.open: dict[int, OpenOperation] = {}
         self.invoked_count = 0
+        self.last_error = ""
         self.next_deadline = NEVER
         self.request_timeouts: dict[int, int] = {}
         """By operation, the timeout of each request that sets its own, and had no response within that of the test."""
@@ -219,6 +220,8 @@ class ClientPool:
         self._recovery.completed(pending.thread, pending.op, completion)
         if outcome == "ok":
             self._faults.succeeded()
+        elif error:
+            self.last_error = error
         abandons_session = outcome == "fail" and self._phases and self._phases[0].renews_sessions()
         if outcome == "info" or abandons_session:
             # The operation may still take effect (or its session is abandoned):

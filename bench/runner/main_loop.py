@@ -17,22 +17,10 @@ from ..runtimes.file_limit import OUT_OF_FILES, out_of_files
 from ..runtimes.runtime import Runtime
 from .phase import PhaseName
 from .prepared_run import PreparedRun
+from .progress import Progress
 from .runner import Runner
 
 INTERRUPTED_BY_USER: Final = "the run was interrupted"
-
-
-class Progress(Struct, frozen=True):
-    """A run's phase, its time on the runtime's clock (nanoseconds), and its number of invoked operations.
-
-    The phase is `starting`, one of the runner's phases (runner.py), or a later processing step. `waits` describes what
-    the startup is waiting for, or is "".
-    """
-
-    phase: str
-    now: int
-    operations: int
-    waits: str = ""
 
 
 class Ending(Struct, frozen=True):
@@ -120,7 +108,8 @@ def drive(
             ):
                 live_checker.stop(runtime.now)
             if progress is not None:
-                progress(Progress(runner.phase, runtime.now, runner.operations))
+                waits = runtime.retried_steps or runner.retried_request
+                progress(Progress(runner.phase, runtime.now, runner.operations, waits, runner.extent))
         if runner.done:
             return _finish(runner, runtime, runtime.findings() if runner.has_final_state else ())
     except KeyboardInterrupt:

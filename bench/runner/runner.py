@@ -17,6 +17,7 @@ A database's run begins with a warm-up phase. A *thread* is a client slot with o
 fault that lasts until a failover. An *overdue* operation has outlived its timeout under a `patient-clients` fault.
 """
 
+from math import ceil
 from typing import Final
 
 from splitbrain.errors import ContractError
@@ -25,6 +26,7 @@ from splitbrain.histories.journal import Journal
 from splitbrain.nemesis.family import type_of
 from splitbrain.nemesis.plan import Plan
 from splitbrain.reports.model.record import Finding, Liveness
+from splitbrain.support.units import SECOND
 from splitbrain.systems.stores.exchange import Exchange, with_trusted_status
 from splitbrain.systems.system import System
 
@@ -62,6 +64,7 @@ from .fault_phase import build_fault_phase
 from .incident_log import IncidentLog
 from .patient_clients import ExtendedTimeouts
 from .phase import Phase, PhaseName
+from .progress import Extent
 from .recovery.recovery import Recovery
 from .recovery.spare_key import with_spare_key
 from .requests.read_only import reads_of
@@ -84,6 +87,7 @@ class Runner:
         self.script = workload.script  # A lab case. It calls `invoke` and `end` instead of `next`.
         calls = workload.calls_of(test)
         outline = plan.outline
+        self._expected_seconds = ceil(workload.lasts(test) * outline.stretch / SECOND)
         if outline.ends_with_checks:  # An application's checks follow the faults directly, without further requests.
             calls = Calls(calls.faults, probes=())
 
@@ -195,6 +199,21 @@ class Runner:
     def operations(self) -> int:
         """How many operations were invoked so far."""
         return self._pool.invoked_count
+
+    @property
+    def extent(self) -> Extent | None:
+        """How far the fault phase has come. None in other phases."""
+        if self.phase != PhaseName.FAULTS:
+            return None
+        if isinstance(controller := self._faults.controller, SteppedController):
+            return controller.extent
+        return Extent((self._now - (self._warmed_at or self._started_at)) // SECOND, self._expected_seconds, "s")
+
+    @property
+    def retried_request(self) -> str:
+        """Describes the last failed request, in the phases that repeat requests until they succeed. Usually ""."""
+        has_error = self._pool.last_error and self.phase != PhaseName.FAULTS
+        return f"last error: {self._pool.last_error}" if has_error else ""
 
     @property
     def wake(self) -> int | None:
@@ -387,6 +406,7 @@ class Runner:
 
     def _end_phase(self) -> None:
         ended = self._phases.pop(0)
+        self._pool.last_error = ""
         if ended.away is not None:
             self._is_healing = True
             self._outbox += (Undo(ended.away.unit), Heal())

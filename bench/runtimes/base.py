@@ -47,6 +47,10 @@ class BaseRuntime(Generic[AnyInjector]):
         return self._assertions is not None and self._assertions.has_violation
 
     @property
+    def retried_steps(self) -> str:
+        return ""
+
+    @property
     def effects(self) -> tuple[Effect, ...]:
         """The effect of each injected fault, ordered by fault ID."""
         return tuple(effect for _, effect in sorted(self._injector.effects.items()))

@@ -88,7 +88,7 @@ class RuntimeRecord(Struct, frozen=True, kw_only=True):
     remark: str = ""
     """An addition to the summary of a run without violations, such as the checks that passed."""
     logs: Mapping[str, Sequence[str]] = {}
-    """The lines that nodes logged, where they do not write them to files themselves."""
+    """The lines that nodes logged, unless they have written them to the run directory themselves."""
     servers: ServerRecord | None = None
     """The server of each operation, and the servers' roles and logs."""
     read_contacts: Mapping[int, Sequence[str]] = {}
@@ -145,6 +145,10 @@ class Runtime(Protocol):
     @property
     def has_broken_assertion(self) -> bool:
         """Whether a server has reported a failed assertion so far. The record will include it."""
+
+    @property
+    def retried_steps(self) -> str:
+        """Describes the steps that are being retried in the background, with their last errors. Usually ""."""
 
     def perform(self, action: Action) -> None:
         """Execute an action now. The next `advance` returns any resulting events."""

@@ -47,7 +47,7 @@ class SearchPosition(msgspec.Struct, frozen=True, omit_defaults=True):
 
 @dataclass
 class CoverageTable:
-    """`tried` counts the faults at each site. `failing` are the sites to which this search has traced a failure."""
+    """`tried` counts the faults at each site. `failing` are those that this search blames or suspects for a failure."""
 
     tried: Counter[str] = field(default_factory=Counter)
     failing: set[str] = field(default_factory=set)
@@ -72,6 +72,7 @@ class CoverageTable:
         self.runs += 1
         self.tried.update(run.tried + run.stalled)  # crash points and suspension points
         self.failing.update(run.blamed[-1:])  # If the failure needs several sites, skipping the last avoids it.
+        self.failing.update(filter(None, [run.suspect]))
         self.unlocalized.update(filter(None, [run.unplaced]))
         # A move with this fault type caused a failure without a crash point. Skip the type for a few runs, or each of
         # them would fail before it reaches the rare points.

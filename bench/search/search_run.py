@@ -8,6 +8,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import replace as changed
+from math import inf
 from pathlib import Path
 from shutil import rmtree
 from types import MappingProxyType
@@ -29,7 +30,7 @@ from ..investigation import Investigation, NotSaved
 from ..pipeline.run import RunResult, store
 from ..runner.replay_command import command
 from ..storage.run_directory import run_path
-from ..time_budget import OutOfTime
+from ..time_budget import OutOfTime, TimeBudget
 from .cost_accounting import work_of
 from .risky_settings import Run
 from .run_coverage import coverage_of
@@ -71,6 +72,8 @@ class SearchRun(ABC):
     """The caller sets the effort that the search has planned."""
     knobs: Mapping[str, int] = MappingProxyType({})
     """The caller sets the knobs that the search has drawn. A strategy may draw others for its result."""
+    wall_seconds = inf
+    """The caller may limit the wall time of localization."""
 
     def __init__(
         self,
@@ -106,6 +109,9 @@ class SearchRun(ABC):
     def localize(self, skip_localization: Collection[str]) -> None:
         """Localize the failure, unless its key is in `skip_localization`."""
 
+    def guess_location(self) -> None:  # noqa: B027
+        """Replace `localize` without any rerun: add to `coverage` what later runs should avoid."""
+
     def save(self, run_in: Callable[[RunResult, Path], RunResult]) -> None:
         """Rerun a run that did not pass to record its logs and trace, and replace the saved run with it."""
         if self._folder is None or self._saved_directory is None or self.result.grade == "interrupted":
@@ -131,13 +137,12 @@ class SearchRun(ABC):
 
     @contextmanager
     def _localizing(self) -> Iterator[None]:
-        """Limit the CPU time of localization. On timeout, keep the latest result and add a warning."""
+        """Limit the time of localization. On timeout, keep the latest result and add a warning."""
         try:
-            with self._investigation.localizing(LOCALIZATION_SECONDS):
+            with self._investigation.localizing(TimeBudget(LOCALIZATION_SECONDS, self.wall_seconds)):
                 yield
         except OutOfTime:
-            limit = f"failure localization reached its limit of {LOCALIZATION_SECONDS:g} CPU seconds"
-            self._set_result(self.result, f"{limit}: use `splitbrain shrink` to continue")
+            self._set_result(self.result, "failure localization ran out of time: use `splitbrain shrink` to continue")
 
     def _set_result(self, result: RunResult, *warnings: str) -> None:
         """Make this the result. It is stored unless it has passed, or only stands in for a run that did not start."""

@@ -25,8 +25,8 @@ from ..investigation import Investigation, NotSaved
 from ..pipeline.run import KEEPS_FAILURE, Recording, RunResult, run, store
 from ..pipeline.run_settings import Annotations
 from ..pipeline.run_writer import report_of
-from ..runner.main_loop import Progress
 from ..runner.preparation import prepare, resolve
+from ..runner.progress import Progress
 from ..runner.replay_command import replay_command
 from ..runtimes.registry import runtime_kind_for
 from ..storage.file_names import EXTENDED_DIR, REPORT, SHRUNK_DIR

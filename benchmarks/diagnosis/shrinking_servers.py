@@ -19,7 +19,7 @@ from unittest.mock import patch
 from splitbrain import Budget, Test, run
 from splitbrain.bench.investigation import Investigation
 from splitbrain.bench.pipeline.run import Recording, RunResult
-from splitbrain.bench.runner.main_loop import Progress
+from splitbrain.bench.runner.progress import Progress
 from splitbrain.bench.shrinking import workers
 from splitbrain.bench.shrinking.shrinker import shrink
 from splitbrain.bench.storage.run_directory import read_plan, read_recorded

@@ -40,6 +40,8 @@ class RunCoverage(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The location of each thread suspension."""
     blamed: tuple[str, ...] = ()
     """The sites to which the run's failure was localized."""
+    suspect: str = ""
+    """The site at which the failure most likely began, if it was not localized."""
     needs_earlier_faults: bool = False
     """Whether faults at the `blamed` sites alone fail to reproduce the failure."""
     unplaced: str = ""

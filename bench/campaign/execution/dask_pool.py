@@ -159,6 +159,10 @@ class Cluster:
             self._client.close(timeout=CALL_TIMEOUT_SECONDS)
 
     @property
+    def oldest_progress(self) -> None:
+        """Workers report only failures and results."""
+
+    @property
     def busy(self) -> bool:
         """Whether any job is unfinished."""
         return bool(self._queue.batches) or any(task.batch for task in self._tasks.values())

@@ -5,7 +5,9 @@ can break a correct system. A *control run* without those settings then decides 
 """
 
 from collections.abc import Callable
+from pathlib import Path
 
+from ...storage.run_directory import LOGS
 from .row import ResultRow
 
 
@@ -39,3 +41,7 @@ def early_sentence(row: ResultRow) -> str:
     if is_certain(row):
         return f"{row.grade.upper():8} {row.seed_label}  {row.sentence}"
     return f"{row.seed_label}: {row.sentence}; rerunning with default timing and sizes to confirm"
+
+
+def logs_notice(run_directory: Path) -> str:
+    return f"  server logs: {(run_directory / LOGS).as_posix()}"

@@ -12,9 +12,15 @@ from .row import NOT_STARTED, ResultRow
 class InProcessExecutor:
     """An in-process `Executor`. `interrupted` is true if the user stopped the last run or its check."""
 
+    oldest_progress = None  # Its job calls `progress` directly.
+
     def __init__(
-        self, progress: Callable[[Progress], None] | None = None, early: Callable[[ResultRow], None] = lambda _: None
+        self,
+        progress: Callable[[Progress], None] | None = None,
+        early: Callable[[ResultRow], None] = lambda _: None,
+        on_note: Callable[[str], None] = lambda _: None,
     ) -> None:
+        self._on_note = on_note
         self._early = early  # receives a failure's row before its job ends
         self.interrupted = False
         self.last_failure: RunResult | None = None
@@ -41,7 +47,7 @@ class InProcessExecutor:
         if job is None:
             return []
         try:
-            return [run_job(job, self._progress, self._record_result, self._early)]
+            return [run_job(job, self._progress, self._record_result, self._early, self._on_note)]
         except Exception as error:
             if isinstance(error, SplitbrainError | OSError) and (job.number == 0 or job.is_real_time):
                 raise

@@ -1,6 +1,7 @@
 """Defines a job, the unit of work of a worker process, and runs it.
 
-1. Run the test. If it fails (`found_by` names the failed checks), report that at once: later steps can take minutes.
+1. Run the test, after its short run if it has one. If it fails (`found_by` names the failed checks), report
+   that at once: later steps can take minutes.
 2. If a search chose the faults, *localize* the failure: rerun with fewer faults, to find its crash point or race.
 3. Shrink the failure, if the job asks for that.
 4. Summarize the full `RunResult` as a `ResultRow`, which is small enough to send and store.
@@ -23,17 +24,19 @@ from msgspec.structs import asdict, replace
 from splitbrain.checkers.checker import Budget
 from splitbrain.compat.crash_wording import released_wording
 from splitbrain.errors import ContractError
+from splitbrain.reports.formatting.labels import verdict_label
 from splitbrain.reports.formatting.normalize import normalize_message
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.handlers import HandlerCoverage
 from splitbrain.reports.metrics.search_cost import SearchCost
 from splitbrain.reports.model.failure import cause, cause_formerly, failure_of_crash, failures_of, underlying_failure
+from splitbrain.reports.model.pass_rule import permits_pass
 from splitbrain.reports.model.record import Crash
 from splitbrain.support.processor_time import processor_time
 from splitbrain.support.tracebacks import line_of
 
 from ...checking.runs.inconclusive import TRY_OTHER_SEEDS
-from ...definition.catalogue import caching_compose_files
+from ...definition.catalogue import caching_compose_files, declared_name
 from ...definition.choices import with_choices
 from ...definition.input_files import input_hashes
 from ...definition.recorded_walk import repeats_walk
@@ -68,7 +71,7 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
         budget: The checker's limits: seconds, search states and bytes.
         shrink_seconds: The CPU time limit for shrinking a saved failure.
         short_trace: As for `splitbrain.run`. Campaigns leave it unset.
-        wall_seconds: The approximate time limit of the whole job. Shrinking stops early to meet it.
+        wall_seconds: The approximate time limit of the job. Localization and shrinking stop early to meet it.
         localizes: Whether to localize the failure of a search run, and replace the run with the simplest failing one.
         skip_localization: The keys of failures for which localization is skipped.
         fixed: The test fields that the user set explicitly.
@@ -98,6 +101,14 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
     """Whether it reruns a stored test, which gets the search's control runs."""
     runs_dir: str | msgspec.UnsetType = msgspec.UNSET
     """Where a job without a `directory` saves the control runs that explain a failure."""
+    short_test: Test | msgspec.UnsetType = msgspec.UNSET
+    """A short run that comes first. It replaces `test` if it fails, and is otherwise only announced."""
+    skips_diagnosis: bool | msgspec.UnsetType = msgspec.UNSET
+    """Whether a failure of external programs gets only the reruns that decide its verdict and record its trace."""
+
+    @property
+    def diagnoses(self) -> bool:
+        return not (self.skips_diagnosis and runtime_kind_for(self.test).is_expensive)
 
     @property
     def is_real_time(self) -> bool:
@@ -111,13 +122,15 @@ def run_job(
     progress: Callable[[Progress], None] | None = None,
     on_result: Callable[[RunResult], None] | None = None,
     early: Callable[[ResultRow], None] = lambda _: None,
+    on_note: Callable[[str], None] = lambda _: None,
 ) -> ResultRow:
     """Run the job in this process. A system that fails to start, or an interrupted run, also produces a row.
 
     `on_result` receives the final result, if there is one. `early` receives a failure's row as soon as it is known, and
-    again when it changes. Until a failure is known, other errors propagate as in `splitbrain.run`.
+    again when it changes. `on_note` receives the verdict of a short run that did not fail. Until a failure is known,
+    other errors propagate as in `splitbrain.run`.
     """
-    runner = _JobRunner(job, progress, early)
+    runner = _JobRunner(job, progress, early, on_note)
     if not job.coverage:
         return runner.execute(on_result)
     from .code_coverage import traced  # coverage.py is slow to load
@@ -132,8 +145,14 @@ class _JobRunner:
     """The state of a running job."""
 
     def __init__(
-        self, job: Job, progress: Callable[[Progress], None] | None, early: Callable[[ResultRow], None]
+        self,
+        job: Job,
+        progress: Callable[[Progress], None] | None,
+        early: Callable[[ResultRow], None],
+        on_note: Callable[[str], None],
     ) -> None:
+        self._on_note = on_note
+        self._short_result: RunResult | None = None
         self._job = job
         self._progress = progress
         self._early = early
@@ -181,6 +200,8 @@ class _JobRunner:
         return replace(row, shrinking="; ".join(guard.notes) or shrink_note) if job.shrink_seconds else row
 
     def _run_and_localize(self) -> RunResult:
+        if isinstance(self._job.short_test, Test):
+            self._run_short_test(self._job.short_test)
         job = self._job
         runs_dir = Path(job.runs_dir) if job.runs_dir else None
         if not job.localizes:
@@ -193,12 +214,31 @@ class _JobRunner:
         search.effort = job.effort or search.effort
         search.knobs = {name: int(value) for name, value in job.test.options if name in (job.drawn_knobs or ())}
         search.execute(with_choices(job.test, search.effort.sizes))
-        search.localize(job.skip_localization)
+        if job.diagnoses:
+            search.wall_seconds = job.wall_seconds or inf
+            search.localize(job.skip_localization)
+        else:
+            search.guess_location()
         search.save(self._rerun_and_save)
         return search.result
 
+    def _run_short_test(self, test: Test) -> None:
+        """Announce the run's verdict, or else make it the job's run."""
+        planned = self._job
+        # An error at the start belongs to this test too, so the job is replaced first.
+        self._job = replace(planned, test=test, localizes=True, effort=SearchCost("aimed"), drawn_knobs=msgspec.UNSET)
+        result = self._run_unsaved(test)
+        if permits_pass(result.record):
+            verdict = f"{verdict_label(result.grade)}, {result.record.summary if result else result.record.sentence}"
+            self._on_note(f"short first run of {declared_name(test.system)}: {verdict}")
+            self._job = planned
+        else:
+            self._short_result = result
+
     def _run_unsaved(self, test: Test) -> RunResult:
         """Run a test for the search. After a failure, this is a control run without the search's risky settings."""
+        if self._short_result is not None and self._short_result.test == test:
+            return self._short_result
         result = run(test, None, self._progress_of("without skipped time or larger sizes"), Budget(*self._job.budget))
         self._add_handlers(result.handlers)
         return result
@@ -236,6 +276,7 @@ class _JobRunner:
             keep_data=job.keep_data,
             recording=recording,
             short_trace=job.short_trace is True,
+            diagnose=job.diagnoses,
         )
 
     def _progress_of(self, purpose: str) -> Callable[[Progress], None] | None:

@@ -5,6 +5,7 @@ from itertools import islice
 from math import inf
 from typing import Final, Protocol
 
+from ...runner.progress import Progress
 from .job import Job
 from .row import ResultRow
 
@@ -20,6 +21,10 @@ class Executor(Protocol):
     @property
     def busy(self) -> bool:
         """Whether any job is unfinished."""
+
+    @property
+    def oldest_progress(self) -> tuple[Job, Progress] | None:
+        """The longest-running job that reports its progress, with its latest update."""
 
     def can_start(self, job: Job) -> bool:
         """Return whether the job can start now."""

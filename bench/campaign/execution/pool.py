@@ -27,12 +27,13 @@ from splitbrain.support.interrupts import INTERRUPTS, blocked
 from splitbrain.support.module_path import PYTHON, child_variables
 from splitbrain.support.units import SECOND
 
+from ...runner.progress import Progress
 from ...runtimes.crashes.crash import describe_exit_code, error_or_tail_of
 from ...runtimes.processes.workspace import clean, cpu_seconds_of
 from .forked import ForkedWorker
 from .job import Job, row_without_result
 from .row import DIED, INTERRUPTED, OUT_OF_MEMORY, TIMED_OUT, ResultRow
-from .worker import EARLY, NOTE
+from .worker import EARLY, NOTE, PROGRESS, SLOW_RUN
 
 LIMIT_CHECK_SECONDS: Final = 0.5
 """Seconds between checks of the time and memory limits."""
@@ -90,7 +91,7 @@ class Pool:
     no other thread holds a lock, because the child would deadlock on it.
 
     `early` is as for `run_job`. A failure reported to it remains the job's result even if the worker dies.
-    `on_slow_run` receives the reason why a running job is slow, once per system.
+    `on_slow_run` receives the reason why a running job is slow, once per system, and `on_note` is as for `run_job`.
     """
 
     def __init__(
@@ -101,7 +102,9 @@ class Pool:
         early: Callable[[ResultRow], None] = lambda _: None,
         project: Project | None = None,
         on_slow_run: Callable[[str], None] = lambda _: None,
+        on_note: Callable[[str], None] = lambda _: None,
     ) -> None:
+        self._on_note = on_note
         self.early = early
         self._on_slow_run = on_slow_run
         self._slow_systems: set[str] = set()
@@ -133,6 +136,10 @@ class Pool:
     @property
     def busy(self) -> bool:
         return bool(self._working)
+
+    @property
+    def oldest_progress(self) -> tuple[Job, Progress] | None:
+        return next(((worker.job, worker.progress) for worker in self._working if worker.progress), None)
 
     def can_start(self, job: Job) -> bool:
         """Return whether the job can start now. A real-time job never runs concurrently with another job."""
@@ -172,16 +179,21 @@ class Pool:
         if lines is None:
             return self._handle_exit(worker)
         for line in lines:
-            if line.startswith(NOTE):
-                self._report_slow_run(worker.job, msgspec.json.decode(line.removeprefix(NOTE), type=str))
-                continue
-            row = msgspec.json.decode(line.removeprefix(EARLY), type=ResultRow)
-            if not line.startswith(EARLY):
+            prefix, message = line[:1], line[1:]
+            if prefix == PROGRESS:
+                worker.progress = msgspec.json.decode(message, type=Progress)
+            elif prefix == NOTE:
+                self._on_note(msgspec.json.decode(message, type=str))
+            elif prefix == SLOW_RUN:
+                self._report_slow_run(worker.job, msgspec.json.decode(message, type=str))
+            elif prefix == EARLY:
+                worker.early_row = msgspec.json.decode(message, type=ResultRow)
+                self.early(worker.early_row)
+            else:
+                row = msgspec.json.decode(line, type=ResultRow)
                 self._working.remove(worker)
                 self._free.append(worker)
                 return row if row.tested else worker.last_row(row)  # Without `tested`, the job ended with an error.
-            worker.early_row = row
-            self.early(row)
         return None
 
     def _report_slow_run(self, job: Job, note: str) -> None:
@@ -250,6 +262,7 @@ class _Worker:
     is_abandoned = False  # True if it was killed in place of Ctrl-C, on Windows.
     early_row: ResultRow | None = None
     """The latest early row of its job."""
+    progress: Progress | None = None
     _unread = b""
 
     def __init__(self, forking: Forking | None, project: Project) -> None:
@@ -271,7 +284,7 @@ class _Worker:
         self.job = job
         self.started_at = time.monotonic()
         self.attempts_left = MAX_ATTEMPTS
-        self.early_row = None
+        self.early_row = self.progress = None
         self._cpu = cpu_seconds_of(self._process.pid, ended_children=True)
         self._log.seek(0)  # Both processes share the file offset.
         self._log.truncate()

@@ -218,6 +218,14 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
         return ", then ".join(site for site in self.sites.blamed if kind_of(site) != STALL)
 
     @property
+    def can_be_localized(self) -> bool:
+        """Whether it failed in a search, with crash points, steps or suspensions that reruns can narrow down."""
+        plan = self.plan
+        if plan is None or not self.found_by or self.requests:  # A dense walk goes straight to the shrinker.
+            return False
+        return bool(plan.aim.most if plan.aim else plan.chooses_faults or plan.stalls)
+
+    @property
     def counted_operations(self) -> int:
         return after_warm_up(self.operations, self.tested)
 

@@ -16,6 +16,7 @@ from math import inf
 from pathlib import Path
 from typing import get_args
 
+from msgspec import UNSET
 from msgspec.structs import replace
 
 from splitbrain.errors import ContractError, SplitbrainError
@@ -28,7 +29,7 @@ from ...definition.test import Test, run_id
 from ...runner.preparation import resolve
 from ...runner.prepared_run import deploy
 from ...search.coverage_table import CoverageTable, key_of, read_table, write_tables
-from ...search.crash_points.planning import is_traced
+from ...search.crash_points.planning import is_traced, short_run_of
 from ...search.knob_choice import draw_knobs, open_knobs, with_knobs
 from ...search.scheduler import Scheduler, kinds_of, rotation_of
 from ...search.untested import never_tested
@@ -47,7 +48,8 @@ class SearchJobs:
     The initial coverage tables are copied to the `campaign` directory: a resumed campaign reports all its rows again,
     and the tables in `runs` may already include them. Without `runs`, the tables are empty and not saved.
     With `repeats_failures`, a test that fails keeps its position in the schedule, so the same command fails again.
-    Benchmarks use `only` to restrict the run kinds. Raises RunDirectoryError if a table cannot be read.
+    Benchmarks use `only` to restrict the run kinds, which also omits the short first run.
+    Raises RunDirectoryError if a table cannot be read.
     """
 
     def __init__(
@@ -61,6 +63,7 @@ class SearchJobs:
     ) -> None:
         self._repeats_failures = repeats_failures
         self._failed: set[int] = set()  # the indexes of the tests with a failure, even an unconfirmed one
+        self._has_short_runs = {*only} == {*get_args(RunKind)}
         self._tests = tests
         self._runs_dir = runs
         self._test_count = len(tests) or 1
@@ -91,6 +94,8 @@ class SearchJobs:
         """Apply the search's choices to a job, which must be the first ready job of its test."""
         if not self._rotations:
             return job
+        if job.number < self._test_count and self._has_short_runs:
+            job = replace(job, short_test=short_run_of(job.test) or UNSET)
         return self._planned(job, self._schedulers.get(job.number % self._test_count))
 
     def outlook(self) -> Outlook:

@@ -1,7 +1,7 @@
 """The worker process: `python -m splitbrain.bench.campaign.execution.worker PARENT VARIABLES`.
 
-It reads one job per line from standard input, and writes each result as a line to standard output. Preliminary rows,
-prefixed with `EARLY`, may precede the result. The worker exits with its parent, even if that is killed.
+It reads one job per line from standard input, and writes each result as a line to standard output. Lines with a prefix,
+such as `EARLY`, may precede the result. The worker exits with its parent, even if that is killed.
 """
 
 import gc
@@ -9,7 +9,8 @@ import os
 import signal
 import sys
 from collections.abc import Callable, Mapping
-from typing import Final
+from time import monotonic
+from typing import Final, TypeAlias
 
 import msgspec
 
@@ -19,13 +20,22 @@ from splitbrain.support.garbage_collection import SIMULATION_GC_THRESHOLD
 from splitbrain.support.interrupts import blocked, unblocked
 
 from ...pipeline.slow_run import explaining_slow_run
+from ...runner.progress import Progress
 from ...runtimes.processes.workspace import die_with
+from ...runtimes.registry import runtime_kind_for
 from .job import Job, internal_error_row, row_without_result, run_job
 from .row import INTERRUPTED, NOT_STARTED, ResultRow
 
 EARLY: Final = b"!"
+"""The prefix of a preliminary row."""
 NOTE: Final = b"#"
+"""The prefix of a JSON string for the user."""
+SLOW_RUN: Final = b"~"
 """The prefix of a JSON string that explains why the job is slow."""
+PROGRESS: Final = b"%"
+PROGRESS_INTERVAL_SECONDS: Final = 0.2
+
+Send: TypeAlias = Callable[[ResultRow | Progress | str, bytes], None]
 
 
 def main(parent: int, variables: Mapping[str, str | None]) -> None:
@@ -44,29 +54,46 @@ def main(parent: int, variables: Mapping[str, str | None]) -> None:
     gc.freeze()  # The modules stay until the end.
     gc.set_threshold(SIMULATION_GC_THRESHOLD)
 
-    def send(message: ResultRow | str, prefix: bytes = EARLY) -> None:
+    def send(message: ResultRow | Progress | str, prefix: bytes) -> None:
         with blocked():  # A partial line would corrupt the next one too.
             results.write(prefix + as_json(message) + b"\n")
             results.flush()
 
     for line in jobs:
-        with explaining_slow_run(lambda note: send(note, NOTE)):
+        with explaining_slow_run(lambda note: send(note, SLOW_RUN)):
             row = _row(decoder.decode(line), send)
-        send(row, prefix=b"")
+        send(row, b"")
         gc.collect()  # This test's garbage is still in the CPU cache, and a long run leaves some in old generations.
 
 
-def _row(job: Job, early: Callable[[ResultRow], None]) -> ResultRow:
+def _row(job: Job, send: Send) -> ResultRow:
     """Run the job, converting errors and Ctrl-C to a result row."""
     try:
         with unblocked():
-            return run_job(job, early=early)
+            is_slow = job.is_real_time or runtime_kind_for(job.test).is_expensive
+            progress = _ProgressSender(send) if is_slow else None
+            return run_job(job, progress, early=lambda row: send(row, EARLY), on_note=lambda text: send(text, NOTE))
     except KeyboardInterrupt:
         return row_without_result(job, INTERRUPTED, "the run was interrupted during startup")
     except SplitbrainError as error:
         return row_without_result(job, NOT_STARTED, str(error))
     except Exception as error:
         return internal_error_row(job, error)
+
+
+class _ProgressSender:
+    """A progress callback that sends each new phase at once, and other updates at intervals."""
+
+    def __init__(self, send: Send) -> None:
+        self._send = send
+        self._phase = ""
+        self._due_at = 0.0
+
+    def __call__(self, progress: Progress) -> None:
+        if progress.phase != self._phase or monotonic() >= self._due_at:
+            self._phase = progress.phase
+            self._due_at = monotonic() + PROGRESS_INTERVAL_SECONDS
+            self._send(progress, PROGRESS)
 
 
 if __name__ == "__main__":

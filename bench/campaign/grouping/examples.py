@@ -8,6 +8,7 @@ A system that did not fail gets one *passing example* instead, whose report show
 
 import shutil
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from math import ceil
 from pathlib import Path
@@ -18,7 +19,10 @@ from msgspec.structs import replace
 from splitbrain.reports.model.reason_codes import CHOSEN_SIZE
 
 from ...definition.choices import chosen_sizes
-from ...storage.file_names import REPORT, SHRUNK_DIR, TEST
+from ...exit_codes import INVALID
+from ...runtimes.registry import runtime_kind_for
+from ...search.search_run import LOCALIZATION_SECONDS
+from ...storage.file_names import HELD, REPORT, SHRUNK_DIR, TEST
 from ...storage.run_directory import run_path
 from ..execution.job import Job
 from ..execution.plan import CampaignPlan
@@ -50,16 +54,16 @@ class ExampleSaver:
     shrink_seconds: float
     concurrency: int
 
-    def reserved_seconds(self) -> float:
-        """Return the seconds to reserve after the last test for the examples seen so far."""
+    def has_optional_reruns(self, job: Job) -> bool:
+        """`--no-shrink` leaves external programs only the reruns that decide a verdict or trace an anomaly."""
+        return self.shrink_seconds > 0 or not runtime_kind_for(job.test).is_expensive
+
+    def reserved_seconds(self, postponed: Sequence[ResultRow] = ()) -> float:
+        """Return the seconds to reserve after the last test for the examples so far, and the `postponed` failures."""
         seconds_per_bucket = [PASS_COST_FACTOR * row.seconds for row in self._passes_to_rerun()]
-        buckets = self.tally.buckets.values() if self.examples else ()
-        for bucket in buckets:
-            row = bucket.examples[0]
-            if not self.plan.job_of(row).is_real_time:
-                shrinking = min(SHRINK_COST_FACTOR * row.seconds, self.shrink_seconds) if bucket.failed else 0.0
-                measuring = MEASURE_COST_FACTOR * row.seconds if bucket.failed else 0.0
-                seconds_per_bucket.append(shrinking + measuring + SAVE_COST_FACTOR * row.seconds * len(bucket.examples))
+        seconds_per_bucket += [LOCALIZATION_SECONDS + self._rerun_seconds([row]) for row in postponed]
+        if self.examples:
+            seconds_per_bucket += [self._rerun_seconds(bucket.examples) for bucket in self.tally.buckets.values()]
         # The workers share the work, but cannot finish sooner than its longest part.
         in_parallel = max(sum(seconds_per_bucket) / max(1, self.concurrency), max(seconds_per_bucket, default=0.0))
         return min(in_parallel, MAX_RESERVED_FRACTION * (self.plan.seconds or 0))
@@ -85,7 +89,7 @@ class ExampleSaver:
             jobs.extend(self._job(simplest, shrink=bucket.failed))
             seen_anomalies.add(anomaly)
             further_examples += [job for row in rest for job in self._job(row, shrink=False)]
-        return required, same_anomaly + further_examples
+        return required, [*filter(self.has_optional_reruns, same_anomaly + further_examples)]
 
     def passing_jobs(self, original_jobs: Mapping[int, Job]) -> list[Job]:
         """Return the jobs that save the passing examples.
@@ -120,10 +124,33 @@ class ExampleSaver:
         # For example, 5 jobs on 2 workers take 3 rounds, so this job gets a third of the time.
         return replace(job, wall_seconds=left / ceil(shrink_jobs_left / max(1, self.concurrency)))
 
+    def remove_held_runs(self) -> None:
+        """Delete the temporary copies of failures, except those of examples that were not saved by a rerun."""
+        examples = (row for bucket in self.tally.buckets.values() for row in bucket.examples)
+        needed = {stored_at(self.directory, self.plan, row) for row in examples} if self.examples else set()
+        for path in {*self.directory.glob(f"{HELD}/*")} - needed:
+            shutil.rmtree(path, ignore_errors=True)
+        with suppress(OSError):  # It is not empty.
+            (self.directory / HELD).rmdir()
+
+    def _rerun_seconds(self, examples: Sequence[ResultRow]) -> float:
+        """Estimate the time to measure, save and shrink the examples of one bucket."""
+        row = examples[0]
+        job = self.plan.job_of(row)
+        if job.is_real_time:
+            return 0.0
+        if not self.has_optional_reruns(job):
+            return PASS_COST_FACTOR * row.seconds
+        saving = SAVE_COST_FACTOR * row.seconds * len(examples)
+        if row.exit_code != INVALID:
+            return saving
+        return saving + MEASURE_COST_FACTOR * row.seconds + min(SHRINK_COST_FACTOR * row.seconds, self.shrink_seconds)
+
     def _passes_to_rerun(self) -> list[ResultRow]:
         failing = {each.signature.system for each in self.tally.buckets.values() if each.failed and not each.known}
         rows = self.tally.passing_examples.values() if self.examples else ()
-        return [row for row in rows if row.system not in failing and not row.directory]
+        unsaved = (row for row in rows if row.system not in failing and not row.directory)
+        return [row for row in unsaved if self.has_optional_reruns(self.plan.job_of(row))]
 
     def _job(self, row: ResultRow, *, shrink: bool) -> Iterator[Job]:
         """Yield a job if the run still needs saving or shrinking. Real-time runs are saved as they run."""
@@ -135,7 +162,8 @@ class ExampleSaver:
             job = replace(job, localizes=True, effort=row.effort or None)
         shrink_seconds = self.shrink_seconds if shrink and not (directory / SHRUNK_DIR / REPORT).exists() else 0.0
         if not job.is_real_time and (shrink_seconds or not (directory / REPORT).exists()):
-            yield replace(job, directory=str(directory), coverage=False, shrink_seconds=shrink_seconds)
+            job = replace(job, directory=str(directory), coverage=False, shrink_seconds=shrink_seconds)
+            yield replace(job, skips_diagnosis=not self.shrink_seconds)
 
 
 def example_directory(directory: Path, plan: CampaignPlan, row: ResultRow) -> Path:

@@ -31,6 +31,12 @@ class CampaignRun:
         """Return whether the signature key belongs to an unresolved group from an earlier campaign run."""
         return any(key in tracker.keys and tracker.tracked.status != "gone" for tracker in self.trackers)
 
+    def tracks_crash_points(self, row: ResultRow) -> bool:
+        """Whether an earlier group of the row's test has a crash point, and so recognizes only a localized failure."""
+        index = row.number % len(self.plan.tests)
+        groups = (tracker.tracked for tracker in self.trackers if index in tracker.test_indices)
+        return any(example.crash_points for group in groups for example in group.examples)
+
     def add(self, row: ResultRow) -> SignatureBucket | None:
         """Count a run or rerun. Return its bucket if the row created it."""
         self.started = self.started or row.started

@@ -34,6 +34,7 @@ from ...definition.test import Test
 from ...runtimes.actions import Undo
 from ..controllers.interface import Until
 from ..controllers.stepped import UNTIL_UNDONE, SteppedController, Steps
+from ..progress import Extent
 from .requests import ChurnRequests, TargetedRequest
 
 SIDE_FAULT_NS: Final = UNTIL_UNDONE - 1
@@ -59,6 +60,7 @@ class ChurnController(SteppedController):
         self._tolerances = [model.tolerance(groups[name]) for name in self._members]
         self.changes: list[QuorumChange] = []
         self._scenes = scenes
+        self._begun_scenes = 0
         self._outdated = [*groups] if self._upgrades else []
         """The servers that still run the old version."""
         self._requests = requests
@@ -76,6 +78,10 @@ class ChurnController(SteppedController):
     @property
     def reported_changes(self) -> tuple[QuorumChange, ...]:
         return tuple(self.changes)
+
+    @property
+    def extent(self) -> Extent:
+        return Extent(self._begun_scenes, len(self._scenes), "steps")
 
     def began(self, unit: Unit, now: int) -> bool:
         """After a kill, read the latest keys at the killed servers again, because they may have lost them."""
@@ -95,6 +101,7 @@ class ChurnController(SteppedController):
         yield from self._sleep(search_tuning.INSTANT_NS)
         unserved_count = 0
         for number, scene in enumerate(self._scenes):
+            self._begun_scenes += 1
             if scene.writes and not (yield from self._upgrade_share(number / len(self._scenes))):
                 return
             if scene.writes and not (yield from self._read_and_write(scene)):

@@ -17,6 +17,7 @@ from splitbrain.support.units import SECOND
 from ...definition.generators import DONE, Context, Generator, Step, Update
 from ...definition.test import Test
 from ...runtimes.actions import Action, Inject
+from ..progress import Extent
 from .interface import Until
 from .plan_clock import NEVER
 
@@ -50,6 +51,10 @@ class SteppedController(ABC):
     def step_records(self) -> tuple[StepRecord, ...]:
         """The steps of a walk that have begun."""
         return ()
+
+    @property
+    @abstractmethod
+    def extent(self) -> Extent: ...
 
     def begin(self, now: int) -> None:
         self._now, self._end = now, now + self._length

@@ -46,6 +46,7 @@ from ...runtimes.actions import Action, Undo
 from ..controllers.interface import Until
 from ..controllers.plan_clock import NEVER
 from ..controllers.stepped import UNTIL_UNDONE, SteppedController, Steps
+from ..progress import Extent
 from ..requests.backoff import Backoff
 from .requests import CrashPointRequests
 
@@ -70,10 +71,17 @@ class CrashPointController(SteppedController):
         self._power_fails_at = NEVER
         """The end of the current disk stall."""
         self._may_idle = True
+        self._begun_moves = 0
         self._operations = sorted(model.admin)
         self._random = stream(test.seed, "nemesis", "maintenance")
         self._under_load: int | None = None
         """The active fault that writes should overlap."""
+
+    @property
+    def extent(self) -> Extent:
+        if self._aim.most:
+            return Extent(len(self.selector.faults), self._aim.most, "crash points")
+        return Extent(self._begun_moves, len(self._aim.moves), "steps")
 
     def begin(self, now: int) -> None:
         super().begin(now)
@@ -117,6 +125,7 @@ class CrashPointController(SteppedController):
             yield from self._await_recovery()
             if not self._has_recovered():
                 return
+            self._begun_moves += 1
             yield from _MOVES[move](self)
         yield from self._await_recovery()
 

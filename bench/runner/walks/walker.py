@@ -31,6 +31,7 @@ from ..churn.requests import TargetedRequest
 from ..controllers.interface import Until
 from ..controllers.stepped import UNTIL_UNDONE, SteppedController, Steps
 from ..preparation import selected_families
+from ..progress import Extent
 from .requests import WalkRequests
 
 Attempt: TypeAlias = Generator[Until, None, bool]
@@ -83,6 +84,10 @@ class Walker(SteppedController):
     @property
     def step_records(self) -> tuple[StepRecord, ...]:
         return tuple(self.records)
+
+    @property
+    def extent(self) -> Extent:
+        return Extent(len(self.records), len(self._plan.narrow or self._plan.combined), "steps")
 
     def began(self, unit: Unit, now: int) -> bool:
         fault = unit.fault

@@ -8,6 +8,7 @@ from dataclasses import replace
 from typing import Final
 
 from splitbrain.errors import UsageError
+from splitbrain.reports.formatting.text import pluralize
 from splitbrain.support.tracebacks import is_programming_error
 from splitbrain.systems.database import Adapter, Site
 
@@ -26,6 +27,14 @@ class AfterStart:
         self.is_declared = adapter._after_start_step is not None
         self.problem = ""
         self._done_in_start = 0
+        self._failures = 0  # since the last success
+
+    @property
+    def status(self) -> str:
+        """The `problem`, for the progress line."""
+        if not self._failures:
+            return "after_start is running"
+        return f"after_start failed {pluralize(self._failures, 'time')}: {self.problem}"
 
     def is_due(self, start_count: int) -> bool:
         return self.is_declared and self._done_in_start != start_count
@@ -42,10 +51,12 @@ class AfterStart:
             if isinstance(error, UsageError) or out_of_files(error):
                 raise
             self.problem = " ".join(describe_exception(error).split())
+            self._failures += 1
             if is_programming_error(error) and not site.is_restart:
                 advice = "fix it, or raise Refused to be called again"
                 raise UsageError(f"after_start for {site.name} raised {self.problem}: {advice}") from error
             return False
         self.problem = ""
+        self._failures = 0
         self._done_in_start = start_count
         return True

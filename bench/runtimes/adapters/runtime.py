@@ -117,16 +117,15 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         clean()
         self._database = database
         self._facts = settings_and_limits(system, test)
-        self._logs = config.logs
         self._names = tuple(deployment.servers)
 
         # Create the back end and the servers, without starting them.
         with ExitStack() as stack:
             stack.enter_context(rare_collections())  # Run the garbage collector less often, for speed.
             self._workspace = stack.enter_context(closing(Workspace(config.data)))
+            self._logs = config.logs or self._workspace.path
             self._backend = backend = new_backend(config, self._workspace)
-            if config.logs:
-                stack.callback(backend.mask.overwrite_logs, config.logs)  # Runs once all processes have ended.
+            stack.callback(backend.mask.overwrite_logs, self._logs)  # Runs once all processes have ended.
             stack.callback(backend.close)
             self._assertions = Collector(lambda: backend.clock.origin + backend.clock.now)
             backend.collect_assertions(self._assertions.deliver_from(CLIENTS))
@@ -365,6 +364,11 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         """Stop simulated servers permanently, so that a debugger can attach. Return their processes."""
         return {name: self._backend.release(name) for name in self._servers}
 
+    @property
+    def retried_steps(self) -> str:
+        failing = (server for server in self._servers.values() if server.after_start.problem)
+        return self._backend.mask.apply("; ".join(f"{each.name}: {each.after_start.status}" for each in failing))
+
     def record(self) -> RuntimeRecord:
         checked = self._final_checks.result
         logs = {name: server.log for name, server in self._servers.items()}
@@ -374,6 +378,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             inconclusive_reason=self._final_checks.inconclusive_reason,
             remark=f"checks passed: {', '.join(checked.passed)}" if checked.passed else "",
             warnings=self._warnings(),
+            logs=self._workspace.logs,
             ignored_errors=self._log_watcher.ignored_errors,
             caveats=tuple(self._admin.caveats(self._injector.effects.values())),
             failed_undo=self._admin.failed_undo,
@@ -477,7 +482,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         return None
 
     def _new_server(self, site: Site, upgrade_binaries: Mapping[str, str]) -> Server:
-        log = (self._logs or self._workspace.path) / f"{quote(site.name, safe='')}.log"
+        log = self._logs / f"{quote(site.name, safe='')}.log"
         server = self._backend.server(site, log, self._assertions.deliver_from(site.name))
         server.upgrade_binaries = upgrade_binaries
         server.framework = framework_of(self._backend.config.system)

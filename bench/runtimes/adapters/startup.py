@@ -1,11 +1,12 @@
 """Starts an adapter's servers, waits until they are ready, and sets up the cluster."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing
 from dataclasses import replace
 from itertools import pairwise
 
 from splitbrain.errors import ContractError
+from splitbrain.reports.formatting.text import pluralize
 from splitbrain.reports.model.origin import CRASH, Origin
 from splitbrain.support.units import SECOND, seconds_of
 from splitbrain.systems.database import Adapter, Site
@@ -129,9 +130,17 @@ class ClusterStartup:
                 elif self._clock.now > deadline:
                     reason = self._diagnostics.describe_not_ready(server)
                     self._on_failed_start(server, f"{server.name} was not ready within {limit:g} s: {reason}")
-            reasons = (f"{server.name}: {server.not_ready_reason}" for server in waiting if server.not_ready_reason)
-            self._on_progress(self._backend.mask.apply("; ".join(reasons)))
+            self._report_waiting(waiting, deadline)
             self._clock.sleep(POLL_INTERVAL_SECONDS / 4)
+
+    def _report_waiting(self, waiting: Sequence[Server], deadline: float) -> None:
+        seconds_left = max(0, deadline - self._clock.now) / SECOND
+        parts = [f"waiting for {len(waiting)} of {pluralize(len(self._servers), 'server')}, {seconds_left:.0f} s left"]
+        for server in waiting:
+            reason = server.after_start.status if server.after_start.problem else server.not_ready_reason
+            if reason:
+                parts.append(f"{server.name}: {reason}")
+        self._on_progress(self._backend.mask.apply("; ".join(parts)))
 
     def _batches(self) -> list[list[str]]:
         """Return the server names in start order, grouped into batches that start together."""
@@ -197,7 +206,8 @@ class ClusterStartup:
             with closing(self._backend.caller(site.name)) as call:
                 while isinstance(result := call(step, site), str):
                     reasons.append(result)
-                    self._on_progress(f"{site.name} cannot be {goal} yet: {result}")
+                    attempts = pluralize(len(reasons), "attempt")
+                    self._on_progress(self._backend.mask.apply(f"{site.name} is not {goal} after {attempts}: {result}"))
                     if self._clock.now > deadline:
                         # The first reason, and the latest if it differs.
                         both = "; later ".join(dict.fromkeys((reasons[0], result)))

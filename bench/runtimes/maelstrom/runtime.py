@@ -202,6 +202,7 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
             facts=self._facts(),
             warnings=(*self._responses.warnings.values(), *self._unresponsive_warnings, *self._log_watcher.warnings()),
             ignored_errors=self._log_watcher.ignored_errors,
+            logs=self._workspace.logs,
             servers=ServerRecord(names=tuple(sorted(set(responders.values()))), asked=responders, roles=(), logs=()),
             trace=RuntimeLog(events=lambda: messages, keys=self._keys),
         )

@@ -13,10 +13,13 @@ import sys
 from collections.abc import Collection, Iterator
 from pathlib import Path
 from typing import Final, NamedTuple
+from urllib.parse import unquote
 
 from splitbrain.errors import RunDirectoryError
 from splitbrain.systems.temporary import MARKER, TemporaryDirectory, abandoned
 
+MAX_LOG_BYTES: Final = 8 << 20
+"""How much of each log an unsaved run keeps in memory."""
 PROCESS_LIST_FILE: Final = "owned"
 """The file in a workspace that names the processes: one on each line, the bench itself first."""
 MARK_VARIABLE: Final = "SPLITBRAIN_SERVER"
@@ -41,6 +44,8 @@ class Workspace:
 
     def __init__(self, keep: Path | None = None) -> None:
         self.problem = ""
+        self.logs: dict[str, list[str]] = {}
+        """The text of each log in the directory, once it is closed. A saved run writes its logs elsewhere."""
         self._keep = keep
         self._directory = TemporaryDirectory()
         self.path = self._directory.path
@@ -61,6 +66,9 @@ class Workspace:
         """Remove the directory. The processes must have ended. Raises BenchError if it was not usable to the end."""
         with contextlib.suppress(OSError):  # the disk is full
             self._record.close()
+        for log in self.path.glob("*.log"):
+            if text := _end_of(log):
+                self.logs[unquote(log.stem)] = [text]
         keep, self._keep = self._keep, None
         if keep is not None:
             try:
@@ -189,3 +197,12 @@ def _recorded(directory: Path) -> list[Process]:
         return []
     lines = [line.split() for line in text.splitlines(keepends=True) if line.endswith("\n")]
     return [Process(int(pid), int(started)) for pid, started in lines]
+
+
+def _end_of(log: Path) -> str:
+    """Return the last `MAX_LOG_BYTES` of a log, or "" if it cannot be read."""
+    with contextlib.suppress(OSError), log.open("rb") as file:
+        omitted = file.seek(max(0, log.stat().st_size - MAX_LOG_BYTES))
+        text = file.read().decode(errors="backslashreplace").removesuffix("\n")
+        return f"[{omitted:,} bytes omitted; a replay saves the whole log]\n{text}" if omitted else text
+    return ""

@@ -44,6 +44,8 @@ FAULTS_OF_MOVE: Final[dict[Move, tuple[str, ...]]] = {
     "depend": ("partition", "kill"),
 }
 """The fault types that each move uses."""
+SHORT_RUN_MOVES: Final[tuple[Move, ...]] = ("restart", "depose")
+"""The short run has the first of these that the test allows."""
 
 
 def leaves_faults_open(test: Test) -> bool:
@@ -71,14 +73,8 @@ def first_aim(test: Test) -> Aim | None:
     """Return the initial crash-point parameters, or None if the test's faults are fixed or cannot target points."""
     if not may_choose_faults(test):
         return None
-    system, workload = resolve(test)
-    model = system.fault_model.among(deploy(system, test).groups)
-    fault_types = {*parse(test.faults, model, version=test.planner)}
-    if is_swarm(test.faults):  # the default selection
-        fault_types |= {"power", "kill"}.intersection(allowed(model))
-        # "idle" skips more than a day, so it needs a workload whose data is known not to expire.
-        if not catalogue.is_users(test.workload) and not workload.expires:
-            fault_types.add("idle")
+    system, _ = resolve(test)
+    fault_types = _fault_types(test)
     kill: Family | None = "kill" if "kill" in fault_types else None
     power: Family | None = "power" if "power" in fault_types else None
     # For a Maelstrom program, a kill replaces a power failure: it loses unsynced writes too.
@@ -100,6 +96,21 @@ def first_aim(test: Test) -> Aim | None:
         if kill or power or point_kinds
         else None
     )
+
+
+def short_run_of(test: Test) -> Test | None:
+    """Return a run that stores some data and has one fault, or None if the test has no such run.
+
+    It precedes a search. Many mistakes in a declaration show only when a server must rejoin its cluster.
+    """
+    if not (may_choose_faults(test) and test.rules.rotates_search) or test.upgrade or resolve(test)[0].lab:
+        return None
+    fault_types = _fault_types(test)
+    for move in SHORT_RUN_MOVES:
+        if fault_types.issuperset(FAULTS_OF_MOVE[move]):
+            aim = Aim(("fill", move), at_changes=None, at_syncs=None, most=0)
+            return replace(test, plan=Plan((), Outline(test.time), aim=aim))
+    return None
 
 
 def with_crash_point_plan(test: Test, initial_aim: Aim, table: CoverageTable, *, enlarges_values: bool = False) -> Test:
@@ -133,3 +144,15 @@ def with_crash_point_plan(test: Test, initial_aim: Aim, table: CoverageTable, *,
         aim = replace(aim, at_syncs=None)
     options = (*test.options, (large_values.OPTION, "large")) if enlarges else test.options
     return replace(test, options=options, plan=Plan((), Outline(test.time), aim=aim))
+
+
+def _fault_types(test: Test) -> set[str]:
+    system, workload = resolve(test)
+    model = system.fault_model.among(deploy(system, test).groups)
+    fault_types: set[str] = {*parse(test.faults, model, version=test.planner)}
+    if is_swarm(test.faults):  # the default selection
+        fault_types |= {"power", "kill"}.intersection(allowed(model))
+        # "idle" skips more than a day, so it needs a workload whose data is known not to expire.
+        if not catalogue.is_users(test.workload) and not workload.expires:
+            fault_types.add("idle")
+    return fault_types

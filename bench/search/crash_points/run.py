@@ -17,7 +17,16 @@ from ...definition.choices import with_choices
 from ...definition.test import Test
 from ...pipeline.run import RunResult
 from ..refusals import refuses_to_start, refuses_warm_up
-from ..risky_settings import LARGE_VALUES, RISKS, SKIPPED_TIME, Risk, aim_of, assess_risk, with_skip_counted
+from ..risky_settings import (
+    LARGE_VALUES,
+    RISKS,
+    SKIPPED_TIME,
+    Risk,
+    aim_of,
+    assess_risk,
+    faults_before_failure,
+    with_skip_counted,
+)
 from ..search_run import SearchRun, Witness
 from .localization import family_of_last_move, localize_crash_point
 
@@ -42,7 +51,7 @@ class CrashPointRun(SearchRun):
         failure = failure_of(self.result)
         if failure is None:
             return
-        if failure.key not in skip_localization:
+        if failure.key not in skip_localization and aim_of(self.result.test).most:
             with self._localizing():
                 self._set_result(localize_crash_point(self._investigation, self._set_result))
         # `blamed` has the crash points that the failure needs. `only` is set if faults at those points suffice.
@@ -53,6 +62,18 @@ class CrashPointRun(SearchRun):
             needs_earlier_faults=bool(aim.blamed) and not aim.only,
             unplaced="" if aim.only else failure.key,
             masked_by="" if aim.blamed else family_of_last_move(self.result),
+        )
+
+    def guess_location(self) -> None:
+        faults = faults_before_failure(self.result)
+        if not (self.result.found_by and faults):
+            return
+        point = next((effect.place for effect in reversed(faults) if effect.place), None)
+        follows_move = max(faults, key=lambda effect: effect.started or 0).place is None
+        self.coverage = replace(
+            self.coverage,
+            suspect=point.site if point else "",
+            masked_by=family_of_last_move(self.result) if follows_move else "",
         )
 
     def _first_run(self, test: Test) -> RunResult:

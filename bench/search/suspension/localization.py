@@ -78,6 +78,11 @@ def localize_race(investigation: Investigation, on_result: Callable[[RunResult],
         on_result(_with_required_sites(racing))
 
 
+def likeliest_site(result: RunResult) -> str:
+    """Return the site that `localize_race` would try first, or "" if no suspension can have caused the failure."""
+    return next(iter(_sites(_suspects(result))), "")
+
+
 class _Localizer:
     """Reruns a failure with fewer stalls. `result` is the latest run that reproduced it."""
 

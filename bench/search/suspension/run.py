@@ -13,7 +13,7 @@ from ...pipeline.run import RunResult
 from ...runner.preparation import plan_of
 from ..churn.run import has_tested_little
 from ..search_run import MAX_QUOTED_CHARS, SearchRun
-from .localization import localize_race
+from .localization import likeliest_site, localize_race
 
 
 class SuspensionRun(SearchRun):
@@ -39,6 +39,10 @@ class SuspensionRun(SearchRun):
         required_sites = self.result.plan.blamed
         # Later runs skip the `blamed` point, and do not localize an `unplaced` failure again.
         self.coverage = replace(self.coverage, blamed=required_sites, unplaced="" if required_sites else failure.key)
+
+    def guess_location(self) -> None:
+        if self.result.found_by:
+            self.coverage = replace(self.coverage, suspect=likeliest_site(self.result))
 
     def _give_up(self, result: RunResult) -> None:
         """Servers with one thread have no stalls, which needs no warning."""

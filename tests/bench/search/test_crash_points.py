@@ -28,6 +28,7 @@ from splitbrain.support.units import SECOND
 pytestmark = [needs_tracer, pytest.mark.slow]
 
 STORE = "compacting_store:system"
+ONLY_LOCALIZE = ("--shrink", "--shrink-time", "1ms")
 
 
 def store(flaw, **options):
@@ -126,7 +127,7 @@ def test_a_deliberate_exit_at_a_time_skip_is_inconclusive_even_if_it_needs_a_cra
 def test_the_command_names_the_crash_point_and_shrinks_to_that_kill(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     options = ["--world", "simulated", "-o", "flaw=removes-log-first", "--clients", "2", "--keys", "2", "--seed", "1"]
-    assert command(["run", STORE, *options, "--until-failure", "--seeds", "5", "--no-shrink"]) == 1
+    assert command(["run", STORE, *options, "--until-failure", "--seeds", "5", *ONLY_LOCALIZE]) == 1
     place = "n1 was killed after it removed `log`, and before it renamed `new` to `snapshot`"
     printed = capsys.readouterr().out
     assert place in printed
@@ -229,7 +230,7 @@ def test_interrupted_localization_is_reported_and_retried(tmp_path, monkeypatch)
 def test_a_campaign_stores_and_names_the_crash_point(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     options = ["--world", "simulated", "-o", "flaw=removes-log-first", "--clients", "2", "--keys", "2"]
-    assert command(["campaign", STORE, *options, "--seeds", "1", "--no-shrink", "--name", "night"]) == 1
+    assert command(["campaign", STORE, *options, "--seeds", "1", *ONLY_LOCALIZE, "--name", "night"]) == 1
     printed = capsys.readouterr().out
     assert "location: n1 was killed after it removed `log`" in printed
     assert "log: interrupted create" in printed

@@ -64,7 +64,8 @@ def test_a_stall_in_the_window_shows_the_race_and_names_its_line(store):
 @pytest.mark.long
 def test_a_search_finds_the_race_and_names_its_window(store):
     """A stall with the lock held shows the race too: the threads that wait for the lock then take it in the window."""
-    printed = module("splitbrain", "run", STORE, "--until-failure", "--seed=1", "--seeds=12", "-j1", "--no-shrink")
+    only_localize = ("--shrink", "--shrink-time=1ms")
+    printed = module("splitbrain", "run", STORE, "--until-failure", "--seed=1", "--seeds=12", "-j1", *only_localize)
     assert re.search(
         r"a thread of n1 was suspended for \d+ ms in `swap` \(store.c:1[67]\), .*; meanwhile .*`swap`", printed
     )
