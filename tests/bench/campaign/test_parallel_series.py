@@ -103,6 +103,8 @@ def test_a_worker_that_dies_and_ctrl_c_lose_no_seed_and_leave_no_process():
 class Backwards:
     """A pool that runs its tests in this process, and in which the last of them is over first."""
 
+    oldest_progress = None
+
     def __init__(self, processes, forking, **_):
         self._processes = processes
         self._jobs = []

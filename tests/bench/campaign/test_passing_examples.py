@@ -55,7 +55,7 @@ def test_a_real_time_campaign_keeps_its_first_pass(keep):
 def test_a_search_run_is_saved_with_the_faults_that_the_search_chose(monkeypatch):
     assert command(["new", "demo", "--kind", "store"]) == 0
     monkeypatch.chdir("demo")
-    assert campaign("kvstore.py --seeds 1") == 0
+    assert campaign("kvstore.py --seeds 1 --shrink") == 0
     (row,) = read_rows(DIRECTORY)
     (saved,) = map(read_record, linked_runs())
     assert not row.is_from_seed
