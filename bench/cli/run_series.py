@@ -42,9 +42,8 @@ def run_series(
     """Run several seeds, explain the failure that `--until-failure` found, and print the totals."""
     require_folder(junit)
     will_shrink = series.until_failure and shrink_seconds > 0 and not is_reduced(test)
-    job = replace(
-        job_for(requested, test), short_trace=will_shrink, skips_diagnosis=series.until_failure and not shrink_seconds
-    )
+    skips_diagnosis = series.until_failure and not shrink_seconds
+    job = replace(job_for(requested, test), short_trace=will_shrink, skips_diagnosis=skips_diagnosis)
 
     # After a failure, exit with 1 even on Ctrl-C or an error. A `VerdictGuard` turns those into `notes`.
     preserve_failure_exit(lambda: series.has_failed or series.tally.failures)

@@ -225,7 +225,7 @@ class _JobRunner:
     def _run_short_test(self, test: Test) -> None:
         """Announce the run's verdict, or else make it the job's run."""
         planned = self._job
-        # An error at the start belongs to this test too, so the job is replaced first.
+        # Replace the job first, so that an error at the start is not blamed on the planned run's knobs.
         self._job = replace(planned, test=test, localizes=True, effort=SearchCost("aimed"), drawn_knobs=msgspec.UNSET)
         result = self._run_unsaved(test)
         if permits_pass(result.record):
@@ -237,7 +237,7 @@ class _JobRunner:
 
     def _run_unsaved(self, test: Test) -> RunResult:
         """Run a test for the search. After a failure, this is a control run without the search's risky settings."""
-        if self._short_result is not None and self._short_result.test == test:
+        if self._short_result is not None and self._short_result.test == test:  # It has run already.
             return self._short_result
         result = run(test, None, self._progress_of("without skipped time or larger sizes"), Budget(*self._job.budget))
         self._add_handlers(result.handlers)

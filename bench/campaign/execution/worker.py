@@ -9,6 +9,7 @@ import os
 import signal
 import sys
 from collections.abc import Callable, Mapping
+from select import select
 from time import monotonic
 from typing import Final, TypeAlias
 
@@ -55,6 +56,9 @@ def main(parent: int, variables: Mapping[str, str | None]) -> None:
     gc.set_threshold(SIMULATION_GC_THRESHOLD)
 
     def send(message: ResultRow | Progress | str, prefix: bytes) -> None:
+        # A suspended parent does not read. Waiting for it would cause timeouts in a real-time run.
+        if prefix == PROGRESS and sys.platform != "win32" and not select([], [results], [], 0)[1]:
+            return
         with blocked():  # A partial line would corrupt the next one too.
             results.write(prefix + as_json(message) + b"\n")
             results.flush()
