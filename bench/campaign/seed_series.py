@@ -208,7 +208,7 @@ class SeriesRunner:
 
     def _show_early(self, row: ResultRow) -> None:
         """Report a failure of external servers immediately, because its reruns can take minutes."""
-        if runtime_kind_for(self._first.test).is_expensive:
+        if row.found_by and runtime_kind_for(self._first.test).is_expensive:
             with INTERRUPTS.deferred(), self._progress.silent():
                 self._series.on_early_failure(row, localizes=self._first.diagnoses)
 

@@ -69,7 +69,7 @@ class CampaignSession:
         self._campaign_run = campaign_run
         self._early = early
         early.show = self._show_early
-        self._announced: set[tuple[str, Origin | None, bool]] = set()
+        self._announced: set[tuple[str, Origin | str | None, bool]] = set()
         """The (system, origin, is certain) of each failure that was printed before it was counted."""
         self._plan = campaign_run.plan
         self._store = store
@@ -250,7 +250,7 @@ class CampaignSession:
 
     def _show_early(self, row: ResultRow) -> None:
         """Report a search run's failure immediately, because its reruns can take minutes."""
-        announcement = row.system, row.origin, is_certain(row)
+        announcement = row.system, row.origin or row.unconfirmed_failure, is_certain(row)
         is_first_run = row.number >= 0 and row.number not in self._done  # Saving an example repeats its number.
         has_reruns = row.plan and not row.requests  # A dense walk is not localized.
         if has_reruns and is_first_run and not self._is_counted(row) and announcement not in self._announced:
@@ -260,7 +260,7 @@ class CampaignSession:
 
     def _show_logs(self, row: ResultRow) -> None:
         held = holding_path(self._campaign_run.directory, row.number)
-        if row.number not in self._shown_logs and (held / LOGS).is_dir():
+        if (held / LOGS).is_dir():
             self._shown_logs.add(row.number)
             self._screen.announce(logs_notice(held))
 
@@ -359,7 +359,8 @@ class CampaignSession:
         store.write(row)  # The row is counted first, in case the disk is full.
         if new_bucket is not None:
             self._screen.show(terminal.first_occurrence_lines(new_bucket))
-            self._show_logs(row)
+            if row.number not in self._shown_logs:
+                self._show_logs(row)
 
     def _save_passing_examples(self, executor: Executor) -> None:
         """Rerun the passing examples to save them. If the system is not deterministic, they may fail, which counts."""

@@ -174,6 +174,7 @@ class _Console(Status):
     """The `CampaignConsole` of the command line."""
 
     def note(self, text: str) -> None:
+        self.clear()
         _note(text)
 
     def show_table(self, tally: Tally) -> None:

@@ -31,7 +31,8 @@ class Progress(Struct, frozen=True):
     """A run's phase, its time on the runtime's clock (nanoseconds), and its number of invoked operations.
 
     The phase is `starting`, one of the runner's phases (runner.py), or a later processing step. `waits` describes what
-    the run is waiting for, such as the last error of a step that is retried, or is "". The fault phase has an `extent`.
+    the run is waiting for, such as the last error of a step that is retried, or is "". A phase of the runner has an
+    `extent`.
     """
 
     phase: str

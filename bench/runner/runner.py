@@ -87,7 +87,7 @@ class Runner:
         self.script = workload.script  # A lab case. It calls `invoke` and `end` instead of `next`.
         calls = workload.calls_of(test)
         outline = plan.outline
-        self._expected_seconds = ceil(workload.lasts(test) * outline.stretch / SECOND)
+        self._expected_length = int(workload.lasts(test) * outline.stretch)
         if outline.ends_with_checks:  # An application's checks follow the faults directly, without further requests.
             calls = Calls(calls.faults, probes=())
 
@@ -123,7 +123,7 @@ class Runner:
             *self._recovery.phases(workload.changes_nothing),
         ]
         """The remaining phases. The first is the current one."""
-        self._warmed_at = 0
+        self._warmed_at = self._phase_ended_at = 0
         self._first_final: int | None = None
         self._first_final_write: int | None = None
         self._exchanges: list[Exchange] = []  # the raw requests and responses of a `store()`
@@ -201,13 +201,19 @@ class Runner:
         return self._pool.invoked_count
 
     @property
-    def extent(self) -> Extent | None:
-        """How far the fault phase has come. None in other phases."""
-        if self.phase != PhaseName.FAULTS:
-            return None
-        if isinstance(controller := self._faults.controller, SteppedController):
+    def extent(self) -> Extent:
+        """How far the phase has come. Outside the fault phase, the total is the time after which a request fails."""
+        phase, controller = self.phase, self._faults.controller
+        if phase == PhaseName.FAULTS and isinstance(controller, SteppedController):
             return controller.extent
-        return Extent((self._now - (self._warmed_at or self._started_at)) // SECOND, self._expected_seconds, "s")
+        if phase == PhaseName.FAULTS:
+            total = self._expected_length
+        elif phase == PhaseName.WARM_UP and self._warm_up is not None:
+            total = self._warm_up.time_limit
+        else:
+            total = self._recovery.bound
+        began_at = max(self._started_at, self._phase_ended_at, self._healed_at or 0)
+        return Extent((self._now - began_at) // SECOND, ceil(total / SECOND), "s")
 
     @property
     def retried_request(self) -> str:
@@ -406,6 +412,7 @@ class Runner:
 
     def _end_phase(self) -> None:
         ended = self._phases.pop(0)
+        self._phase_ended_at = self._now
         self._pool.last_error = ""
         if ended.away is not None:
             self._is_healing = True

@@ -7,6 +7,8 @@ can break a correct system. A *control run* without those settings then decides 
 from collections.abc import Callable
 from pathlib import Path
 
+from splitbrain.reports.formatting.labels import verdict_label
+
 from ...storage.run_directory import LOGS
 from .row import ResultRow
 
@@ -20,7 +22,7 @@ class EarlyVerdicts:
 
     def __call__(self, row: ResultRow) -> None:
         self._rows[row.number] = row
-        if row.found_by:  # the checks that failed
+        if row.found_by or row.unconfirmed_failure:
             self.show(row)
 
     def discard(self, row: ResultRow) -> None:
@@ -39,7 +41,7 @@ def is_certain(row: ResultRow) -> bool:
 
 def early_sentence(row: ResultRow) -> str:
     if is_certain(row):
-        return f"{row.grade.upper():8} {row.seed_label}  {row.sentence}"
+        return f"{verdict_label(row.grade):8} {row.seed_label}  {row.sentence}"
     return f"{row.seed_label}: {row.sentence}; rerunning with default timing and sizes to confirm"
 
 

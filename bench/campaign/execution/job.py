@@ -285,15 +285,15 @@ class _JobRunner:
 
     def _on_verdict(self, result: RunResult) -> None:
         """Record a preliminary result. Store and report a failure now, because the job may never finish."""
-        had_failed = self._has_failed()
+        was_reported = self._result is not None and _shows_failure(self._result)
         self._result = result
         try:
             # Store it only once its analysis is complete. Until then, `next` names the pending stage.
-            if (holding_dir := self._job.holding_dir) and result.found_by and not result.next:
+            if (holding_dir := self._job.holding_dir) and _shows_failure(result) and not result.next:
                 rmtree(holding_dir, ignore_errors=True)
                 store(result, Path(holding_dir))
         finally:
-            if had_failed or result.found_by:  # A result that withdraws an earlier failure is reported too.
+            if was_reported or _shows_failure(result):  # A result that withdraws an earlier failure is reported too.
                 self._early(self._row(result))
 
     def _has_failed(self) -> bool:
@@ -325,6 +325,10 @@ class _JobRunner:
             seconds=round(time.monotonic() - self._start_monotonic, 4),
             cpu=round(processor_time() - self._start_cpu, 4),
         )
+
+
+def _shows_failure(result: RunResult) -> bool:
+    return bool(result.found_by or result.record.unconfirmed_failure)
 
 
 def _startup_error_row(job: Job, error: ContractError) -> ResultRow:

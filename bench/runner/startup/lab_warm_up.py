@@ -46,13 +46,13 @@ class LabWarmUp(StoreWarmUp):
         latest = yield replace(request, thread=thread)
         first = self._invocations()[-1]
         while latest.outcome != "ok":
-            if latest.time - first.time >= self._time_limit:
+            if latest.time - first.time >= self.time_limit:
                 self._give_up(label, first, latest)
                 return
             latest = yield replace(next(retries), thread=thread)
 
     def _give_up(self, label: str, first: Invocation, latest: Completion | None) -> None:
-        summary = f"client {first.node}: no {label} succeeded within {self._time_limit / SECOND:g} s"
+        summary = f"client {first.node}: no {label} succeeded within {self.time_limit / SECOND:g} s"
         note = f"last client error: {displayed_error(error_text(latest))}"
         self.problem = f"{summary}; {note}"
         if self._timeout < TIMEOUT_NS:  # Each timeout restarts the clerk, so a short one can starve a correct solution.

@@ -99,7 +99,7 @@ class StoreWarmUp(ProbeWarmUp):
         assert self._successful_write is not None
         threads = cycle(thread for thread in range(self._test.clients) if thread not in self._unserved)
         started = self._events[-1].time
-        time_limit = max(SETTLE_NS, self._time_limit)
+        time_limit = max(SETTLE_NS, self.time_limit)
         first_key = previous_key = self._successful_write.op.key
         while not self._has_read_back():
             write = replace(self._new_write(), thread=next(threads))

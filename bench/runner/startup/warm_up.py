@@ -44,6 +44,8 @@ Script: TypeAlias = Coroutine[Request, Completion, None]
 class WarmUp:
     """The generator of a warm-up. When it is done, `problem` says what did not work; "" if everything did."""
 
+    time_limit: int
+    """How long it retries a request, in nanoseconds."""
     problem = ""
     failed_update: Completion | None = None
     """The last attempt of the write or other update that caused the `problem`, if one did."""
@@ -79,26 +81,26 @@ class FirstSuccessWarmUp(WarmUp):
         self._backs_off = has_compound_operations
         self._advice = SEE_LOGS if has_compound_operations else SLOW_CLUSTER
         self._timeout = timeout
-        self._time_limit = time_limit
+        self.time_limit = time_limit
         self._deadline: int | None = None
         self._retry_at = 0
         self._served = False
         self._failure: Update | None = None
 
     def next(self, context: Context) -> Step:
-        self._deadline = self._deadline or context.now + self._time_limit
+        self._deadline = self._deadline or context.now + self.time_limit
         if self._served:
             return DONE
         if context.now >= self._deadline:
             if self._failure is not None:
-                self.problem = _not_served("no operation succeeded", self._time_limit, self._failure, self._advice)
+                self.problem = _not_served("no operation succeeded", self.time_limit, self._failure, self._advice)
                 self.failed_update = self._failure.completion
             return DONE
         if context.now < self._retry_at:
             return Wait(self._retry_at)
         step = self._requests.next(context)
         if isinstance(step, Request):
-            waited = context.now - (self._deadline - self._time_limit)
+            waited = context.now - (self._deadline - self.time_limit)
             self._retry_at = context.now + max(RETRY_PAUSE_NS, waited // 4 if self._backs_off else 0)
         return step
 
@@ -137,7 +139,7 @@ class ProbeWarmUp(WarmUp):
         self._probes = probes
         self._serves_all = promised is not None  # With a liveness bound, every client must be served, not just one.
         self._timeout = test.timeout
-        self._time_limit = time_limit
+        self.time_limit = time_limit
         self._per_kind_limit = per_kind
         self._first_writes_deadline: int | None = None
         """When the time for the first writes is over."""
@@ -198,7 +200,7 @@ class ProbeWarmUp(WarmUp):
 
     def _first_write(self, context: Context) -> Step:
         """DONE once no write is open, and all clients were served or the time is over."""
-        self._first_writes_deadline = self._first_writes_deadline or context.now + self._time_limit
+        self._first_writes_deadline = self._first_writes_deadline or context.now + self.time_limit
         free = [thread for thread in context.free if thread in self._unserved]
         if not free or context.now >= self._first_writes_deadline:
             return DONE if len(context.free) == len(context.threads) else Wait()
@@ -224,11 +226,11 @@ class ProbeWarmUp(WarmUp):
     def _describe_failed_writes(self) -> str:
         failure = self._failures[min(self._unserved)]
         if self._successful_write is None:
-            return _not_served(f"no {failure.op.f} succeeded", self._time_limit, failure)
+            return _not_served(f"no {failure.op.f} succeeded", self.time_limit, failure)
         clients = ", ".join(f"c{thread}" for thread in self._unserved)
         served_client = self._successful_write.op.node
         return (
-            f"before any fault, no {failure.op.f} from {clients} succeeded within {self._time_limit / SECOND:g} s, "
+            f"before any fault, no {failure.op.f} from {clients} succeeded within {self.time_limit / SECOND:g} s, "
             f"although one from {served_client} did: {error_text(failure.completion)}. If only a leader accepts "
             "writes, let each client try all of site.servers(); if some clients need not be served, set liveness=None"
         )
@@ -253,7 +255,7 @@ class ProbeWarmUp(WarmUp):
                 if write_result.outcome != "ok":
                     failing_since = None
                     write_failed_at = write_failed_at or write_result.time
-                    if write_result.time - write_failed_at >= self._time_limit:
+                    if write_result.time - write_failed_at >= self.time_limit:
                         return  # The system has stopped serving, which the run itself will report.
                     continue
                 written = write

@@ -15,7 +15,9 @@ from splitbrain.bench.campaign.execution.search_jobs import SearchJobs
 from splitbrain.bench.campaign.execution.store import read_rows
 from splitbrain.bench.campaign.session import CampaignSession
 from splitbrain.bench.pipeline.run import store
-from splitbrain.bench.search.crash_points.planning import short_run_of
+from splitbrain.bench.search.coverage_table import CoverageTable
+from splitbrain.bench.search.crash_points.planning import first_aim, short_run_of, with_crash_point_plan
+from splitbrain.bench.storage.run_directory import read_record
 
 pytestmark = [needs_tracer, pytest.mark.usefixtures("in_tmp_path")]
 
@@ -143,3 +145,14 @@ def test_a_failure_that_is_stored_without_a_rerun_has_the_same_logs():
     assert stored.found_by
     logs = [(result.directory / "nodes/n1.log").read_text() for result in (direct, stored)]
     assert logs[0] == logs[1] != ""
+
+
+@pytest.mark.slow
+@pytest.mark.long
+def test_an_unconfirmed_failure_is_reported_and_saved_too(tmp_path):
+    test = compacting("expires")
+    test = with_crash_point_plan(test, first_aim(test), CoverageTable())
+    rows = []
+    final = run_job(Job(test=test, localizes=True, holding_dir=str(tmp_path / "held")), early=rows.append)
+    assert final.unconfirmed_failure == rows[-1].unconfirmed_failure != ""
+    assert read_record(tmp_path / "held").unconfirmed_failure == final.unconfirmed_failure

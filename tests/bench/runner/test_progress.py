@@ -1,5 +1,7 @@
 """Each long step reports its phase, its total, and the last error of whatever it retries."""
 
+import re
+
 import pytest
 from traced import needs_tracer
 
@@ -25,6 +27,10 @@ def test_a_rerun_keeps_the_extent_and_the_error_of_its_run():
 
 def test_a_run_with_random_faults_counts_seconds():
     assert any(text.startswith("running the workload, 1 of 2 s, ") for text in texts_of("raft", time="2s"))
+
+
+def test_the_recovery_counts_towards_its_bound():
+    assert any(re.match(r"checking recovery, 0 of [1-9]\d* s, ", text) for text in texts_of("raft", time="1s"))
 
 
 @needs_tracer
