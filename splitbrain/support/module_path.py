@@ -18,6 +18,8 @@ from importlib.machinery import ModuleSpec, PathFinder
 PYTHON = (sys.executable, "-P")
 """The command for a child process, which also needs `child_variables`. `-P` omits its working directory."""
 PATH_VARIABLE = "SPLITBRAIN_MODULE_PATH"
+LIBRARIES_VARIABLE = "SPLITBRAIN_LIBRARIES"
+"""On an SSH host, the folder of uploaded dependencies. In PYTHONPATH, they would replace a Python server's own."""
 
 _UNUSED_STANDARD_MODULES = {
     *("aifc", "antigravity", "asynchat", "asyncore", "audioop", "cgi", "cgitb", "chunk", "crypt", "dbm", "distutils"),
@@ -45,6 +47,9 @@ def initialize() -> None:
         # The user's programs that this process starts may need the omitted folders.
         startup_folders = filter(None, os.environ.get("PYTHONPATH", "").split(os.pathsep))
         os.environ["PYTHONPATH"] = os.pathsep.join(dict.fromkeys([*startup_folders, *_inherited_folders]))
+    if libraries := os.environ.get(LIBRARIES_VARIABLE):
+        # Only Splitbrain's own child processes are known to run the Python that these were checked with.
+        sys.path.insert(0 if inherited else len(sys.path), libraries)
     # A hook adds a clock read to each import, which would change the stored runs of a simulated Python server.
     if any(hidden_modules(folder).keys() - sys.modules.keys() for folder in sys.path if isinstance(folder, str)):
         add_import_hook()

@@ -1,4 +1,7 @@
-"""Hosts to be reached over SSH: Debian's sshd, in network namespaces of this machine, each with a clock of its own."""
+"""Hosts to be reached over SSH: Debian's sshd, in network namespaces of this machine, each with a clock of its own.
+
+As in the manual, their Python has no packages, and they do not see the repository.
+"""
 
 import itertools
 import os
@@ -7,19 +10,22 @@ import shutil
 import signal
 import socket
 import subprocess
-import sys
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
+from installations import ROOT, python_with
+
 from splitbrain.bench.definition.hosts import Remote
 
 SSHD = "/usr/sbin/sshd"
+SFTP_SERVER = "/usr/lib/openssh/sftp-server"
+SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 PORT = 22
 PATIENCE = 30.0
-UNSHARE = ["unshare", "--net", "--time", "--fork", "--kill-child", "--monotonic"]
+UNSHARE = ["unshare", "--mount", "--net", "--time", "--fork", "--kill-child", "--monotonic"]
 AHEAD = 1000
 """Seconds that each host's monotonic clock is ahead of that of the host before."""
 
@@ -102,7 +108,6 @@ def remote_for(made: Hosts, count: int | None = None, **changes: object) -> Remo
         "hosts": tuple(host.host for host in made.hosts[:count]),
         "known_hosts": str(made.known_hosts),
         "identity": str(made.identity),
-        "python": sys.executable,
         **changes,
     }
     return Remote(**given)  # type: ignore[arg-type]
@@ -115,7 +120,8 @@ def hosts(place: Path, count: int) -> Iterator[Hosts]:
     network = f"10.{212 + number}.{os.getpid() % 256}"
     bridge = f"sb{os.getpid()}n{number}"
     _forget()
-    _key(place / "id")
+    python_with(place / "python")
+    generate_key(place / "id")
     (place / "authorized_keys").write_text((place / "id.pub").read_text())
     Path("/run/sshd").mkdir(exist_ok=True)
     made = Hosts([], place / "id", place / "known_hosts")
@@ -137,8 +143,12 @@ def hosts(place: Path, count: int) -> Iterator[Hosts]:
         _ip(f"link del {bridge}")
 
 
+def generate_key(path: Path) -> None:
+    subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(path)], check=True)
+
+
 def _start(place: Path, address: str, bridge: str, port: str, number: int) -> Sshd:
-    _key(place / address)
+    generate_key(place / address)
     configuration = place / f"{address}.conf"
     # With SHLVL bash takes itself for one in another, and leaves out the user's start-up files, slow as they may be.
     configuration.write_text(
@@ -151,15 +161,15 @@ UseDNS no
 MaxStartups 100
 PermitRootLogin yes
 PermitUserRC no
-SetEnv SHLVL=1
-Subsystem sftp internal-sftp
+SetEnv SHLVL=1 PATH={place}/python/bin:{SYSTEM_PATH}
+Subsystem sftp {SFTP_SERVER}
 """
     )
-    command = f"{SSHD} -D -e -f {configuration}"
+    command = f"read go && ip link set lo up && mount -t tmpfs none {ROOT} && exec {SSHD} -D -e -f {configuration}"
     sessions = place / f"{address}.log"
     with sessions.open("ab") as log:
         process = subprocess.Popen(
-            [*UNSHARE, str(number * AHEAD), "sh", "-c", f"read go && ip link set lo up && exec {command}"],
+            [*UNSHARE, str(number * AHEAD), "sh", "-c", command],
             stdin=subprocess.PIPE,
             stdout=log,
             stderr=log,
@@ -197,10 +207,6 @@ def _forget() -> None:
         owner = re.fullmatch(r"sb(\d+)n\d+", name)
         if owner and not Path(f"/proc/{owner[1]}").exists():
             _ip(f"link del {name}")
-
-
-def _key(path: Path) -> None:
-    subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(path)], check=True)
 
 
 def _ip(*commands: str) -> None:

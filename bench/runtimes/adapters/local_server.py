@@ -1,9 +1,11 @@
 """A server of a database whose processes run on this machine, in real time."""
 
+import os
 import shutil
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
+from splitbrain.errors import UsageError
 from splitbrain.nemesis.family import Family
 from splitbrain.nemesis.loss import Loss
 from splitbrain.systems.database import Adapter, Site
@@ -19,7 +21,7 @@ from ..processes.workspace import Process
 from . import adapter_calls
 from .commands import commands_of, environment_of, user_prefix
 from .listening import listening_endpoints, udp_ports
-from .programs import relative_path_hint
+from .programs import noexec_hint, relative_path_hint
 from .server import Server
 
 
@@ -63,6 +65,8 @@ class LocalServer(Server):
         shims = [shim.environment() for shim in (self.clock, self.disk) if shim is not None]
         environment = together(environment_of(self.database, self.site), *shims)  # Joins LD_PRELOAD lists.
         for command in self.commands:
+            if command and os.path.isabs(command[0]) and (hint := noexec_hint(command[0])):
+                raise UsageError(hint)
             variables = self._assertions.assign_file() | environment
             self._register_pid(self._processes.start([*prefix, *command], variables, self.site.directory))
 

@@ -71,6 +71,17 @@ def relative_path_hint(commands: Sequence[Sequence[str]], directory: Path) -> st
     return ""
 
 
+def noexec_hint(program: str) -> str:
+    """Return advice if the program's file system forbids executing it; otherwise ""."""
+    if os.sep not in program or not os.path.isfile(program) or not os.statvfs(program).f_flag & os.ST_NOEXEC:
+        return ""
+    mount_point = next(filter(os.path.ismount, Path(program).resolve().parents))
+    return (
+        f"{os.path.basename(program)} cannot be executed, because {mount_point} is mounted noexec: "
+        "remount it with exec, or install the program elsewhere and use its absolute path"
+    )
+
+
 def _find_program(name: str, program: Program, chosen: str | None) -> str:
     if chosen is not None:
         return _resolve_choice(name, program, chosen)
@@ -88,7 +99,7 @@ def _resolve_choice(name: str, program: Program, chosen: str) -> str:
     if path is None and Path(chosen).suffix in file_suffixes and Path(chosen).is_file():
         path = chosen
     if path is None:
-        raise UsageError(f"--binary: {chosen} is not an executable")
+        raise UsageError(noexec_hint(chosen) or f"--binary: {chosen} is not an executable")
     return os.path.abspath(path)
 
 

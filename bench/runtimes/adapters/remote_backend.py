@@ -64,7 +64,9 @@ class RemoteBackend(Backend):
         with ExitStack() as stack:
             agents, problems = start_agents(hosts[: len(names)], test.remote, upload)
             self._agents = dict(zip(names, agents, strict=False))
-            self._connections = {name: HostConnection(agent, name) for name, agent in self._agents.items()}
+            self._connections = {
+                name: HostConnection(agent, name, workspace.path) for name, agent in self._agents.items()
+            }
             for connection in self._connections.values():
                 stack.callback(connection.close)
                 stack.callback(connection.agent.close)
@@ -87,7 +89,7 @@ class RemoteBackend(Backend):
         self._tunneled_agents = {
             agent.listen_address: agent for agent in self._agents.values() if agent.address != agent.listen_address
         }
-        """The hosts behind a jump host or a translated address. Workers reach them through SSH, with any driver."""
+        """The hosts behind a proxy or a translated address. Workers reach them through SSH, with any driver."""
         self._servers: dict[str, RemoteServer] = {}
         self._fault_ids: set[int] = set()
         """The ids of the faults that were sent to hosts. A host's counts for other ids are ignored."""

@@ -3,6 +3,7 @@
 import select
 import threading
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
@@ -13,8 +14,10 @@ from splitbrain.nemesis.family import Family
 from splitbrain.systems.database import Adapter, Site
 
 from ..assertions.files import Deliver
+from ..crashes.crash import describe_exit_code, tail_of
 from ..nodes.clock import RunClock
 from ..processes.clients.launcher import Caller
+from ..processes.networks.channel import HostLostError
 from ..ssh.agent_connection import MESSAGE_LIMIT_BYTES, RemoteAgent
 from . import host
 from .host import HostResponse, LinkRequest, Setup
@@ -22,17 +25,23 @@ from .server import POLL_INTERVAL_SECONDS, OnChange, Server
 
 REQUEST_TIMEOUT_SECONDS: Final = 180.0
 """The timeout of a request to a host, in seconds. The slowest request creates the database's files."""
+PROCESS: Final = "the remote process that runs the server"
 
 
 class HostConnection:
-    """The connection to the process that runs a server on the agent's host. Once it ends, `lost` holds the reason."""
+    """The connection to the process that runs a server on the agent's host. Once it ends, `lost` holds the reason.
 
-    def __init__(self, agent: RemoteAgent, name: str) -> None:
+    If the process exits, its own log, which is not the server's, is copied to `folder`.
+    """
+
+    def __init__(self, agent: RemoteAgent, name: str, folder: Path) -> None:
         self.agent = agent
         self.lost = ""
+        self._name = name
+        self._log = folder / f"{name}.host"
         self._socket = agent.line(name)  # A socket that the agent, Splitbrain's process on the host, forwards.
         # With `tidies`, the agent gives the process time to kill its own children when the socket closes.
-        agent.send("spawn", id=name, module=host.__name__, log=f"{name}.host", tidies=True)
+        agent.send("spawn", id=name, module=host.__name__, log=self._log.name, tidies=True)
 
     def request(self, request: Setup | LinkRequest | str) -> HostResponse:
         """Send a request and return the response, which is empty if the connection is lost."""
@@ -52,11 +61,20 @@ class HostConnection:
         data = b""
         while not data.endswith(b"\n") and len(data) < MESSAGE_LIMIT_BYTES:
             readable, _, _ = select.select([self._socket], [], [], REQUEST_TIMEOUT_SECONDS)
-            more = self._socket.recv(MESSAGE_LIMIT_BYTES) if readable else b""
+            if not readable:
+                raise TimeoutError(f"{PROCESS} has not responded for {REQUEST_TIMEOUT_SECONDS:g} s")
+            more = self._socket.recv(MESSAGE_LIMIT_BYTES)
             if not more:
-                raise ConnectionError("the remote process that runs the server exited or is not responding")
+                raise ConnectionError(self._describe_exit())
             data += more
         return data
+
+    def _describe_exit(self) -> str:
+        with suppress(HostLostError):
+            self.agent.fetch({self._log.name: self._log})
+        sentence = f"{PROCESS} exited {describe_exit_code(self.agent.exit_code(self._name))}"
+        has_output = self._log.exists() and self._log.read_bytes().strip()
+        return f"{sentence}: {tail_of(self._log)}" if has_output else sentence
 
 
 class RemoteServer(Server):

@@ -64,7 +64,7 @@ class RemoteMachines:
 
     def spawn(self, server: str) -> "RemoteProcess":
         self._start_counts[server] += 1
-        return RemoteProcess(self._agent_by_server[server], f"{server}/{self._start_counts[server]}", log_name(server))
+        return RemoteProcess(self._agent_by_server[server], f"{server}/{self._start_counts[server]}", self.log(server))
 
     def parent_pid(self, server: str) -> int:
         return self._agent_by_server[server].pid
@@ -100,8 +100,8 @@ class RemoteMachines:
                 agent.find_direct_route()
             except OSError:
                 yield (
-                    f"{agent.host}: reachable only through a jump host, but the nodes of this system connect to "
-                    "Splitbrain directly: run Splitbrain in the hosts' network"
+                    f"{agent.host}: reachable only through a jump host or ProxyCommand, but the nodes of this system "
+                    "connect to Splitbrain directly: run Splitbrain in the hosts' network"
                 )
 
     def _shared_host_problems(self, surplus: int) -> Iterator[str]:
@@ -128,15 +128,16 @@ class RemoteMachines:
 
 
 class RemoteProcess:
-    """A server's process on a host. Its name is unique within the run."""
+    """A server's process on a host. Its name is unique within the run. `log` is the local copy of its log."""
 
     pid: int | None = None
 
-    def __init__(self, agent: RemoteAgent, name: str, log: str) -> None:
+    def __init__(self, agent: RemoteAgent, name: str, log: Path) -> None:
         self._agent = agent
         self._name = name
+        self._log = log
         self.line: SocketLike = agent.line(name)  # A socket to the process, which the agent forwards.
-        agent.send("spawn", id=name, module=SERVER_MODULE, log=log, directory=agent.project)
+        agent.send("spawn", id=name, module=SERVER_MODULE, log=log.name, directory=agent.project)
         if agent.lost:
             raise HostLostError(agent.lost)
 
@@ -145,6 +146,9 @@ class RemoteProcess:
         return self._agent.lost
 
     def wait(self) -> int | None:
+        """Also fetch its log, so that the report of its exit can quote it."""
+        with suppress(HostLostError):
+            self._agent.fetch({self._log.name: self._log})
         return self._agent.exit_code(self._name)
 
     def kill(self) -> None:

@@ -7,8 +7,8 @@ the connection ends, it kills all servers and removes the directory. It is a sin
 it can report missing requirements even on an old host.
 
 agent_connection.py is the other side. `{"do": "pause", "id": "a", "n": 7}` calls `do_pause(id="a")`, and gets the
-response `{"n": 7, "value": null}`. A command without `n` gets none. `CODE` holds Splitbrain, and `BUNDLE` the user's
-project.
+response `{"n": 7, "value": null}`. A command without `n` gets none. `CODE` holds Splitbrain with its dependencies,
+and `BUNDLE` the user's project.
 """
 
 from __future__ import annotations
@@ -34,17 +34,20 @@ from types import FrameType
 from typing import Any
 
 MIN_PYTHON = (3, 11)
-REQUIRED_PACKAGES = ("msgspec",)
 IDLE_TIMEOUT_SECONDS = 30.0
 """The agent exits after this many seconds without input. Splitbrain sends a heartbeat every two seconds."""
 STALE_AFTER_SECONDS = 600.0
 """The age in seconds at which a dead agent's directory is removed."""
 MAX_READ_BYTES = 1 << 16
 CODE, ARCHIVE, LOCK = "code", "code.zip", "lock"
+LIBRARY_FOLDER = "site-packages"
+"""The folder of the dependencies, in `CODE`."""
 BUNDLE, BUNDLE_ARCHIVE = "bundle", "bundle.zip"
 MAX_CACHED_BUNDLES = 4
 TIMEOUT_SECONDS = 10.0
 """Seconds to wait for nft, which normally takes milliseconds, or for a child to clean up."""
+EXIT_TIMEOUT_SECONDS = 2.0
+"""Seconds that a child may take to exit after it has closed its socket. Heartbeats are not answered meanwhile."""
 
 
 class Child:
@@ -120,6 +123,8 @@ class Agent:
             if data:
                 send({"id": name, "data": base64.b64encode(data).decode()})
             else:
+                with contextlib.suppress(subprocess.TimeoutExpired):
+                    child.process.wait(EXIT_TIMEOUT_SECONDS)  # It may still be writing a traceback.
                 self.end_child(name)
 
     def flush(self, name: str, child: Child) -> None:
@@ -179,7 +184,12 @@ class Agent:
         os.makedirs("logs", exist_ok=True)
         # The child adds the project's folders once it has imported Splitbrain (splitbrain/support/module_path.py).
         folders = os.pathsep.join([*self.import_path, os.path.abspath(directory)])
-        environment = {**os.environ, "PYTHONPATH": os.path.abspath(CODE), "SPLITBRAIN_MODULE_PATH": folders}
+        environment = {
+            **os.environ,
+            "PYTHONPATH": os.path.abspath(CODE),
+            "SPLITBRAIN_MODULE_PATH": folders,
+            "SPLITBRAIN_LIBRARIES": os.path.abspath(os.path.join(CODE, LIBRARY_FOLDER)),
+        }
         with child_end, open(os.path.join("logs", log), "ab") as output:
             process = subprocess.Popen(
                 [sys.executable, "-P", "-m", module, str(child_end.fileno())],
@@ -219,8 +229,8 @@ class Agent:
             child.process.send_signal(signal.SIGCONT)
 
     def do_firewall(self) -> None:
-        # SSH_CONNECTION is "client-address client-port server-address server-port".
-        self.firewall = Firewall(os.environ["SSH_CONNECTION"].split()[3])
+        _, port = ssh_endpoint()
+        self.firewall = Firewall(port)
 
     def do_cut(self, cuts: list[list[str]]) -> None:
         assert self.firewall is not None
@@ -237,7 +247,7 @@ class Firewall:
     The nft process owns their table, so the kernel removes them however that process exits.
     """
 
-    def __init__(self, ssh_port: str) -> None:
+    def __init__(self, ssh_port: int) -> None:
         self.ssh_port = ssh_port
         self.table = f"inet splitbrain{os.getpid()}"
         self.buffer = bytearray()
@@ -318,15 +328,47 @@ def send(message: dict[str, Any]) -> None:
 
 
 def missing_requirement() -> str:
-    """Describe a missing requirement of this host and its fix, or return ""."""
+    """Describe a missing requirement of this host and its fix, or return "". The code must have been unpacked."""
     if sys.version_info < MIN_PYTHON:
         version, oldest = ".".join(map(str, sys.version_info[:3])), ".".join(map(str, MIN_PYTHON))
         return f"{sys.executable} is Python {version}: select {oldest} or later with --remote-python"
-    absent = [name for name in REQUIRED_PACKAGES if importlib.util.find_spec(name) is None]
-    if absent:
-        names = " ".join(absent)
-        return f"{sys.executable} is missing {names}: on that host, run {sys.executable} -m pip install {names}"
-    return ""
+    return "" if select_msgspec() else missing_msgspec()
+
+
+def select_msgspec() -> bool:
+    """Use the uploaded msgspec if it loads, and otherwise the host's own. Return False if there is none."""
+    libraries = os.path.abspath(os.path.join(CODE, LIBRARY_FOLDER))
+    sys.path.insert(0, libraries)
+    try:
+        importlib.import_module("msgspec")
+    except ImportError:
+        shutil.rmtree(os.path.join(libraries, "msgspec"))
+        importlib.invalidate_caches()
+        return importlib.util.find_spec("msgspec") is not None
+    return True
+
+
+def missing_msgspec() -> str:
+    """Explain why the uploaded msgspec does not load. Debian and Ubuntu allow `pip install` only in a venv."""
+    venv = "~/splitbrain-venv"
+    install = (
+        f"run `{sys.executable} -m venv {venv} && {venv}/bin/pip install msgspec` on that host "
+        f"(Debian and Ubuntu need python3-venv), and pass --remote-python '{venv}/bin/python'"
+    )
+    if os.statvfs(CODE).f_flag & os.ST_NOEXEC:
+        folder = os.path.dirname(os.getcwd())
+        return f"{folder} is mounted noexec, so the uploaded msgspec cannot load: remount it with exec, or {install}"
+    python = f"Python {sys.version_info.major}.{sys.version_info.minor} on {os.uname().machine}"
+    return f"{python} cannot load the uploaded msgspec, which is compiled for your Python and platform: {install}"
+
+
+def ssh_endpoint() -> tuple[str, int]:
+    """Return the address and port at which this host accepted the connection."""
+    # SSH_CONNECTION is "client-address client-port server-address server-port".
+    fields = os.environ.get("SSH_CONNECTION", "").split()
+    if len(fields) < 4 or fields[2] == "UNKNOWN":  # A ProxyCommand may run `sshd -i` without a network.
+        return "", 0
+    return fields[2], int(fields[3])
 
 
 def bundle_cache() -> str:
@@ -370,17 +412,17 @@ def main() -> None:
     agent = Agent()
     lock = os.open(LOCK, os.O_RDWR | os.O_CREAT, 0o600)
     try:
-        reason = missing_requirement()
-        if reason:
-            send({"lacks": reason})
-            return
         fcntl.flock(lock, fcntl.LOCK_EX)  # tells other agents that this directory is in use
         remove_stale_directories(directory)
         with zipfile.ZipFile(ARCHIVE) as archive:
             archive.extractall(CODE)
         os.unlink(ARCHIVE)
-        address = os.environ.get("SSH_CONNECTION", "").split()[2:] or ["", "0"]
-        send({"pid": os.getpid(), "address": address[0], "port": int(address[-1])})
+        reason = missing_requirement()
+        if reason:
+            send({"lacks": reason})
+            return
+        address, port = ssh_endpoint()
+        send({"pid": os.getpid(), "address": address, "port": port})
         agent.run()
     except BrokenPipeError:
         pass  # the bench is gone

@@ -46,6 +46,10 @@ MAX_READ_BYTES: Final = 1 << 16
 MESSAGE_LIMIT_BYTES: Final = 1 << 20
 """The limit on the length of an agent's message, in bytes."""
 DIRECTORY_PREFIX: Final = "/tmp/splitbrain-agent-"
+LOGIN_OUTPUT: Final = (
+    "its shell prints text at login, which corrupts the connection: "
+    "make ~/.bashrc and the other startup files there print only in interactive shells"
+)
 
 
 class AgentMessage(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -94,7 +98,7 @@ class RemoteAgent:
             assert transport is not None
             self.address = self.local_address = ""
             """The host's address and this machine's, if SSH reaches the host directly."""
-            if isinstance(transport.sock, socket.socket):
+            if isinstance(transport.sock, socket.socket) and self._client.proxy is None:
                 self.address = transport.sock.getpeername()[0]
                 self.local_address = transport.sock.getsockname()[0]
             self.directory = DIRECTORY_PREFIX + secrets.token_hex(8)
@@ -103,8 +107,11 @@ class RemoteAgent:
             self._channel.settimeout(RESPONSE_TIMEOUT_SECONDS)
             self._arrived = bytearray()
             with self._deadline():
-                self._channel.exec_command(f"exec {shlex.quote(remote.python)} {self.directory}/agent.py")
+                self._channel.exec_command(f"exec {_quote_path(remote.python)} {self.directory}/agent.py")
                 self.greeting = self._receive_greeting(remote)
+        except (paramiko.SFTPError, InvalidFrameError):  # The text precedes the first message of SFTP or the agent.
+            self._client.close()
+            raise UsageError(f"{host}: {LOGIN_OUTPUT}") from None
         except (OSError, EOFError, paramiko.SSHException) as error:
             self._client.close()
             raise UsageError(f"{host}: the agent cannot be started: {str(error) or type(error).__name__}") from None
@@ -127,8 +134,11 @@ class RemoteAgent:
 
     @property
     def listen_address(self) -> str:
-        """The address at which the host accepted the SSH connection, as the host itself sees it."""
-        return self.greeting.address or self.address
+        """The address at which the host accepted the SSH connection, as the host itself sees it.
+
+        It is the loopback address if the connection did not arrive over a network.
+        """
+        return self.greeting.address or self.address or "127.0.0.1"
 
     @property
     def pid(self) -> int:
@@ -136,7 +146,7 @@ class RemoteAgent:
         return self.greeting.pid
 
     def dial(self, port: int, timeout: float) -> socket.socket:
-        """Connect to a port of the host; through SSH if it is behind a jump host or a translated address."""
+        """Connect to a port of the host; through SSH if it is behind a proxy or a translated address."""
         if self.address == self.listen_address:
             return dial(self.address, port, timeout)
         assert self._transport is not None
@@ -198,6 +208,8 @@ class RemoteAgent:
 
     def fetch(self, logs: Mapping[str, Path]) -> None:
         """Copy logs from the host, skipping missing ones. Raises HostLostError if the transfer fails."""
+        if self.lost:
+            raise HostLostError(self.lost)
         try:
             with self._open_sftp() as files:
                 for name, path in logs.items():
@@ -274,25 +286,26 @@ class RemoteAgent:
         self.project = f"{agent.BUNDLE}/{manifest.working_directory}"
 
     def _receive_greeting(self, remote: Remote) -> AgentMessage:
-        """Wait for the agent's first message. Raises UsageError if the agent cannot run."""
+        """Wait for the agent's first message. Raises UsageError if it cannot run, or InvalidFrameError."""
         messages: list[AgentMessage] | None = []
-        try:
-            while messages is not None and not messages:
-                messages = self._receive_messages()
-        except InvalidFrameError as error:
-            raise UsageError(f"{self.host}: {error}: the user's shell startup files must print nothing") from None
+        while messages is not None and not messages:
+            messages = self._receive_messages()
         if messages is None:
-            stderr_lines = self._channel.recv_stderr(MAX_READ_BYTES).decode(errors="replace").strip().splitlines()
+            reason = self._last_error_line() or f"it exited with code {self._channel.recv_exit_status()}"
             self._remove()
-            reason = stderr_lines[-1] if stderr_lines else f"it exited with code {self._channel.recv_exit_status()}"
             raise UsageError(f"{self.host}: {remote.python} does not run: {reason}: see --remote-python")
         if messages[0].lacks:
             raise UsageError(f"{self.host}: {messages[0].lacks}")
         return messages[0]
 
+    def _last_error_line(self) -> str:
+        """Return the last line of the agent's stderr, or "". Its output must have ended."""
+        lines = self._channel.recv_stderr(MAX_READ_BYTES).decode(errors="replace").strip().splitlines()
+        return lines[-1] if lines else ""
+
     def _remove(self) -> None:
-        """Remove what was uploaded for an agent that does not run."""
-        with self._open_sftp() as files:
+        """Remove the upload, unless the agent ran long enough to do so."""
+        with self._open_sftp() as files, suppress(FileNotFoundError):
             for name in ("agent.py", agent.ARCHIVE):
                 files.remove(f"{self.directory}/{name}")
             files.rmdir(self.directory)
@@ -321,6 +334,8 @@ class RemoteAgent:
                 reason = str(error) or reason
                 break
             if messages is None:
+                if error_line := self._last_error_line():
+                    reason += f", and the agent's last output was: {error_line}"
                 break
             self._last_message_at = time.monotonic()
             for message in messages:
@@ -370,3 +385,8 @@ class RemoteAgent:
         for responses in list(self._responses.values()):
             responses.put(self)
         self._client.close()
+
+
+def _quote_path(path: str) -> str:
+    """Quote a path for the host's shell, which still expands a leading `~/`."""
+    return f"~/{shlex.quote(path[2:])}" if path.startswith("~/") else shlex.quote(path)

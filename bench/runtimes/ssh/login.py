@@ -20,6 +20,10 @@ from .ssh_config import Route
 DEFAULT_IDENTITIES: Final = ("~/.ssh/id_rsa", "~/.ssh/id_ecdsa", "~/.ssh/id_ed25519")
 
 
+class UnreadableKeyError(paramiko.AuthenticationException):
+    """No key was accepted, and a key file could not be offered. The message names it, with the cause and a remedy."""
+
+
 class Login:
     """An authentication strategy for paramiko. The key in the file `identity` is offered first."""
 
@@ -27,19 +31,22 @@ class Login:
         self._route = route
         self._identity = identity
         self._only_identities = only_identities or route.identities_only
-        self._has_locked_key = False
+        self._key_problems: list[str] = []
 
     def authenticate(self, transport: paramiko.Transport) -> None:
         """Raises AuthenticationException if no key is accepted, and FileNotFoundError if `identity` is missing."""
         if self._identity is not None:
-            os.stat(self._identity)
+            with suppress(PermissionError):  # `_key_in` reports it.
+                os.stat(self._identity)
         with ExitStack() as stack:
             for key in self._candidates(_agent_keys(self._route.agent, stack)):
                 with suppress(paramiko.SSHException):
                     transport.auth_publickey(self._route.user, key)
                 if transport.is_authenticated():
                     return
-        raise paramiko.PasswordRequiredException if self._has_locked_key else paramiko.AuthenticationException
+        if self._key_problems:
+            raise UnreadableKeyError("; ".join(dict.fromkeys(self._key_problems)))
+        raise paramiko.AuthenticationException
 
     def _candidates(self, in_agent: Sequence[paramiko.PKey]) -> Iterator[paramiko.PKey]:
         """Yield the keys with their certificates first, and then the plain keys."""
@@ -62,15 +69,22 @@ class Login:
         """The file may hold only the public half of a key in the agent."""
         if key := _matching_key(file, in_agent) or _matching_key(f"{file}.pub", in_agent):
             return key
+        path = _private_file(file)
         try:
-            key = paramiko.PKey.from_path(_private_file(file))
+            key = paramiko.PKey.from_path(path)
+        except FileNotFoundError:
+            return None  # Most of the default files do not exist.
         except (TypeError, paramiko.PasswordRequiredException):  # cryptography raises TypeError without a passphrase.
-            self._has_locked_key = True
-        except (OSError, ValueError, UnsupportedAlgorithm, UnknownKeyType, paramiko.SSHException):
-            pass
+            problem = "has a passphrase: add it to ssh-agent"
+        except OSError as error:
+            problem = f"cannot be read ({error.strerror}): check its owner and permissions"
+        except (ValueError, UnsupportedAlgorithm, UnknownKeyType, paramiko.SSHException):
+            problem = "is not a private key in a supported format: add the private key to ssh-agent with ssh-add"
         else:
             key.public_blob = None  # Its certificate is offered separately.
-        return key
+            return key
+        self._key_problems.append(f"{path} {problem}")
+        return None
 
 
 def _agent_keys(path: str | None, stack: ExitStack) -> Sequence[paramiko.PKey]:

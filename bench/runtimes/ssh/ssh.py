@@ -16,7 +16,7 @@ from splitbrain.systems.database import dial
 
 from ...definition.hosts import SSH_PORT, Host, Remote
 from .known_hosts import KnownHost, UntrustedError
-from .login import Login
+from .login import Login, UnreadableKeyError
 from .ssh_config import Route, route_to
 
 MAX_JUMPS: Final = 8
@@ -135,8 +135,8 @@ def _reason(error: Exception, remote: Remote, route: Route, logging_in: bool) ->
     match error:
         case UntrustedError():
             return str(error)
-        case paramiko.PasswordRequiredException():
-            return "the private key has a passphrase: add it to ssh-agent"
+        case UnreadableKeyError():
+            return f"no key was accepted for {route.user}, and {error}"
         case FileNotFoundError():
             return f"--identity {remote.identity}: no such file"
         case TimeoutError() | EOFError() if not route.command:

@@ -78,7 +78,7 @@ def route_to(host: Host) -> Route:
         name=name,
         port=int(port),
         user=user,
-        identities=[path for path in identities if os.path.isfile(path)],
+        identities=[path for path in identities if os.path.isfile(path) or os.path.isfile(f"{path}.pub")],
         known_hosts=_path_list(settings.get("userknownhostsfile", ["~/.ssh/known_hosts"])[0], tokens),
         global_known_hosts=_path_list(first.get("globalknownhostsfile", "none"), tokens),
         key_alias=first.get("hostkeyalias"),

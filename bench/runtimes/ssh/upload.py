@@ -1,4 +1,4 @@
-"""Packs the code that a host needs: Splitbrain and installed adapters, and the bundle of the user's project."""
+"""Packs the code that a host needs: Splitbrain, its dependencies, installed adapters, and the user's bundle."""
 
 import importlib
 import io
@@ -17,9 +17,12 @@ from ...definition.python_files import locate
 from ...definition.test import Test
 from ...definition.user_files import UserFile, is_in_project
 from ..bundle import Bundle, bundle_of
+from .agent import LIBRARY_FOLDER
 
 PACKAGE: Final = __package__.partition(".")[0]
 SUBPACKAGES: Final = ("support", "compat", "histories", "checkers", "systems", "nemesis", "bench", "reports")
+LIBRARIES: Final = ("cloudpickle", "h11", "msgspec", "tblib")
+"""The dependencies that Splitbrain imports on a host. Only msgspec is compiled, so the agent checks that it loads."""
 
 
 @dataclass(frozen=True)
@@ -35,6 +38,8 @@ def upload_for(test: Test, tested: System) -> Upload:
     user_sources = [source for package in _user_packages(test, tested) for source in _sources(package)]
     installed = list(_sources(PACKAGE, "*.py"))
     installed += [source for part in SUBPACKAGES for source in _sources(f"{PACKAGE}.{part}")]
+    library_files = [file for library in LIBRARIES for file in (*_sources(library), *_sources(library, "*.so"))]
+    installed += [(f"{LIBRARY_FOLDER}/{name}", path) for name, path in library_files]
     installed += [(name, path) for name, path in user_sources if not is_in_project(path)]
 
     buffer = io.BytesIO()

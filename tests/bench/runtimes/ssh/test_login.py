@@ -4,12 +4,12 @@ import os
 import shutil
 import socket
 import subprocess
-import sys
 from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
 from dask_cluster import wait_until
+from installations import python_with
 from kv_project import build, create, needs_compiler, splitbrain
 from sshd import SSHD, missing_requirement
 
@@ -28,6 +28,7 @@ CASES = {
     "no certificate": ("IdentityFile {0}/signed", False),
     "a certificate of a key in the agent": (AGENT + "CertificateFile {0}/certificate", True),
     "the last of many keys in the agent": (AGENT + "IdentitiesOnly yes\nIdentityFile {0}/id.pub", True),
+    "a key in the agent with only its .pub file": (AGENT + "IdentitiesOnly yes\nIdentityFile {0}/public", True),
     "only another key": (AGENT + "IdentitiesOnly yes\nIdentityFile {0}/other0.pub", False),
     "no host key check": (KEY + "StrictHostKeyChecking no\nUserKnownHostsFile /dev/null", True),
     "a new host": (KEY + "StrictHostKeyChecking accept-new\nUserKnownHostsFile {0}/new", True),
@@ -52,6 +53,7 @@ def keys(tmp_path_factory):
         subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", folder / name], check=True)
     subprocess.run(["ssh-keygen", "-q", "-s", "ca", "-I", "test", "-n", "root", "signed.pub"], cwd=folder, check=True)
     (folder / "signed-cert.pub").rename(folder / "certificate")
+    shutil.copy(folder / "id.pub", folder / "public.pub")
     for file, key in (("known", "host"), ("changed", "ca")):
         (folder / file).write_text(f"* {(folder / f'{key}.pub').read_text()}")
     (folder / "sshd.conf").write_text(
@@ -88,6 +90,23 @@ def test_login_agrees_with_openssh(case, keys, config):
     assert (subprocess.run(ssh, capture_output=True).returncode == 0) == succeeds
 
 
+@pytest.mark.parametrize(
+    ("command", "problem"),
+    [
+        ("ssh-keygen -q -t ed25519 -N secret -f key", "has a passphrase: add it to ssh-agent"),
+        ("ssh-keygen -q -t ecdsa -N '' -m PKCS8 -f key", "is not a private key in a supported format: add"),
+        ("mkdir key", "cannot be read (Is a directory): "),
+    ],
+    ids=["passphrase", "PKCS8", "unreadable"],
+)
+def test_a_key_that_cannot_be_read_is_named(command, problem, keys, config, tmp_path):
+    subprocess.run(command, shell=True, cwd=tmp_path, check=True)
+    config.write_text(f"ProxyCommand {SSHD} -i -e -f {keys}/sshd.conf\nUserKnownHostsFile {keys}/known\n")
+    with pytest.raises(UsageError) as raised:
+        connect(parse_host("db1"), Remote(hosts=("db1",), identity=str(tmp_path / "key")))
+    assert str(raised.value).startswith(f"db1: no key was accepted for root, and {tmp_path}/key {problem}")
+
+
 @pytest.mark.long
 @needs_compiler
 def test_a_host_gets_each_build_once(keys, config, tmp_path):
@@ -107,7 +126,7 @@ def test_a_host_gets_each_build_once(keys, config, tmp_path):
     )
 
     def cached_after_a_run():
-        remote = ("--host", "db1", "--remote-python", sys.executable, "--network", "loopback")
+        remote = ("--host", "db1", "--remote-python", str(python_with(tmp_path / "python")), "--network", "loopback")
         done = splitbrain(project, "run", "kv.py", *remote, "--faults", "none")
         assert done.returncode == 0, done.stdout + done.stderr
         return {(path.name, path.stat().st_ino) for path in cache.iterdir()}

@@ -18,7 +18,7 @@ from splitbrain.support.units import SECOND
 from splitbrain.systems.external.etcd.server import Etcd
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_time]
-ALIASES = Remote(hosts=("db1", "db2", "db3"), python=sys.executable)
+ALIASES = Remote(hosts=("db1", "db2", "db3"))
 
 if reason := sshd.missing_requirement():
     pytest.skip(f"no hosts to reach over SSH: {reason}", allow_module_level=True)
@@ -83,14 +83,14 @@ def test_a_declared_store_runs_on_hosts(ssh_hosts: sshd.Hosts) -> None:
 
 @pytest.mark.long
 def test_a_declared_store_retries_on_a_host(ssh_hosts: sshd.Hosts) -> None:
-    remote = Remote(hosts=("db1",), python=sys.executable)
+    remote = Remote(hosts=("db1",))
     result = run("retrying_store:system", seed=1, remote=remote, faults="none", operations=20)
     assert (result.grade, {op.outcome for op in result.history.operations}) == ("valid", {"ok"})
 
 
 @pytest.mark.long
 def test_a_report_in_a_remote_servers_last_output_counts(ssh_hosts: sshd.Hosts) -> None:
-    remote = Remote(hosts=("db1",), python=sys.executable)
+    remote = Remote(hosts=("db1",))
     requests = [Request("write", "x", 1, 0, None), Request("read", "last", None, 0, None)]
     test = Test(
         "logging_stores:system", remote=remote, options={"bug": "last"}, faults="none", requests=requests, time="1s"
@@ -128,7 +128,7 @@ def test_the_run_continues_without_a_host_that_dies(ssh_hosts: sshd.Hosts) -> No
 def test_the_problems_of_all_hosts_are_listed_at_once(ssh_hosts: sshd.Hosts) -> None:
     listen = "import socket, sys; s = socket.create_server(('', 2379)); print(flush=True); sys.stdin.read()"
     inside = ["nsenter", "--net", f"--target={ssh_hosts.hosts[0].process.pid}", sys.executable, "-c", listen]
-    remote = Remote(hosts=("db1", "db2:2", "stranger@db3"), python=sys.executable)
+    remote = Remote(hosts=("db1", "db2:2", "stranger@db3"))
     with subprocess.Popen(inside, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as other:
         assert other.stdout is not None
         other.stdout.readline()
@@ -173,12 +173,12 @@ system = splitbrain.external("asserting", "etcd", Asserting(), note="", workload
 @pytest.mark.long
 def test_remote_assertions_arrive_even_if_they_exceed_a_response(ssh_hosts: sshd.Hosts, tmp_path: Path) -> None:
     (tmp_path / "asserting_etcd.py").write_text(ASSERTING)
-    remote = Remote(hosts=("db1",), python=sys.executable)
+    remote = Remote(hosts=("db1",))
     result = run(f"{tmp_path}/asserting_etcd.py:system", seed=1, remote=remote, faults="none", operations=5, clients=1)
     assert (result.found_by, result.record.objection) == (("it holds",), None)
 
 
 def test_a_store_runs_unprivileged_and_is_unsealed(ssh_hosts: sshd.Hosts) -> None:
-    remote = Remote(hosts=("db1",), python=sys.executable)
+    remote = Remote(hosts=("db1",))
     record = run("sealed_stores:unprivileged", remote=remote, faults="none", operations=20, rate=50).record
     assert record.grade == "valid", record.sentence

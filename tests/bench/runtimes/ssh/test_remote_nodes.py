@@ -7,6 +7,7 @@ import subprocess
 import sys
 import threading
 from collections.abc import Callable, Iterator
+from contextlib import closing
 from pathlib import Path
 
 import paramiko
@@ -16,6 +17,7 @@ from msgspec.structs import replace
 from note_servers import Driver, deploy, example, system
 from paced_faults import paced_faults
 
+from splitbrain.bench.definition.hosts import parse_host
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.pipeline.run import Progress, run
 from splitbrain.bench.runtimes.actions import HostLost, Undo
@@ -23,7 +25,9 @@ from splitbrain.bench.runtimes.kind import RuntimeConfig
 from splitbrain.bench.runtimes.node_processes.kind import KIND
 from splitbrain.bench.runtimes.node_processes.remote_machines import RemoteMachines
 from splitbrain.bench.runtimes.node_processes.runtime import LocalRuntime
+from splitbrain.bench.runtimes.processes.networks.channel import HostLostError
 from splitbrain.bench.runtimes.ssh import agent_connection
+from splitbrain.bench.runtimes.ssh.upload import upload_for
 from splitbrain.errors import ContractError, UsageError
 from splitbrain.support.units import MILLISECOND, SECOND
 
@@ -165,10 +169,9 @@ def test_a_server_that_ends_by_itself_ends_the_run(ssh_hosts: sshd.Hosts, tmp_pa
         (victim,) = (
             pid for pid in ssh_hosts.hosts[1].processes() if b"host" in Path(f"/proc/{pid}/cmdline").read_bytes()
         )
+        Path(f"/proc/{victim}/fd/2").write_text("its last words\n")
         os.kill(victim, signal.SIGKILL)
-        with pytest.raises(
-            ContractError, match=f"s2 exited unexpectedly, with code -9 .Killed.: see {tmp_path}/s2.log"
-        ):
+        with pytest.raises(ContractError, match=r"s2 exited unexpectedly, with code -9 \(Killed\): its last words"):
             driver.silence(20 * SECOND)
     assert (tmp_path / "s2.log").exists()
 
@@ -217,25 +220,36 @@ def test_a_wrong_host_key_is_rejected_unless_checking_is_off(ssh_hosts: sshd.Hos
 
 
 @pytest.mark.slow
-def test_missing_remote_dependencies_get_an_install_hint(ssh_hosts: sshd.Hosts, tmp_path: Path) -> None:
-    bare = tmp_path / "python"
-    bare.write_text(f'#!/bin/sh\nexec {sys.executable} -S "$@"\n')
-    bare.chmod(0o755)
-    test = example(world="remote", remote=sshd.remote_for(ssh_hosts, 1, python=str(bare)))
-    with pytest.raises(UsageError, match=r"is missing msgspec: on that host, run .* -m pip install msgspec"):
-        KIND.open(RuntimeConfig(test, system, deploy(2, None)))
+def test_nodes_run_on_a_host_behind_a_proxy_command(
+    ssh_hosts: sshd.Hosts, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    host, bastion = ssh_hosts.hosts[:2]
+    login = f"ssh -F none -i {ssh_hosts.identity} -o UserKnownHostsFile={ssh_hosts.known_hosts}"
+    (tmp_path / ".ssh").mkdir()
+    (tmp_path / ".ssh" / "config").write_text(f"ProxyCommand {login} -W %h:%p {bastion.host}")
+    monkeypatch.setenv("HOME", str(tmp_path))
+    test = example(world="remote", remote=sshd.remote_for(ssh_hosts, 1))
+    with KIND.open(RuntimeConfig(test, system, deploy(2, None))) as world:
+        assert Driver(world).told("look", "s2") == "0:"
+    assert f"from {bastion.address}" in host.sessions.read_text()
+
+
+@pytest.mark.slow
+def test_an_agent_that_fails_is_quoted(ssh_hosts: sshd.Hosts) -> None:
+    remote = sshd.remote_for(ssh_hosts, 1)
+    agent = agent_connection.RemoteAgent(parse_host(remote.hosts[0]), remote, upload_for(example(), system))
+    with closing(agent), pytest.raises(HostLostError, match=r"last output was: AttributeError: .*do_nonsense"):
+        agent.request("nonsense")
 
 
 @pytest.mark.slow
 @pytest.mark.long
 def test_output_before_the_agent_starts_is_reported(ssh_hosts: sshd.Hosts, tmp_path: Path) -> None:
     chatty = tmp_path / "python"
-    chatty.write_text(f'#!/bin/sh\necho Welcome!\nexec {sys.executable} "$@"\n')
+    chatty.write_text(f'#!/bin/sh\necho Welcome!\nexec python3 "$@"\n')
     chatty.chmod(0o755)
     test = example(world="remote", remote=sshd.remote_for(ssh_hosts, 1, python=str(chatty)))
-    with pytest.raises(
-        UsageError, match=r"instead of an agent message: .*: the user's shell startup files must print nothing"
-    ):
+    with pytest.raises(UsageError, match="its shell prints text at login"):
         KIND.open(RuntimeConfig(test, system, deploy(2, None)))
 
 
