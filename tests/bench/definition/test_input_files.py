@@ -106,6 +106,7 @@ def test_a_file_that_only_the_server_names_is_bundled_and_hashed(project, tmp_pa
         assert f"{edited} has changed" in refused.stderr
 
     shutil.copytree(project / "runs", tmp_path / "download" / "runs")
+    shutil.rmtree(project)
     replayed = splitbrain(tmp_path / "download", "replay", "--bundle")
     assert replayed.returncode == 1, replayed.stderr
     unpacked = tmp_path / "download" / "runs" / "bundles"

@@ -103,7 +103,7 @@ def test_an_external_server_keeps_its_own_modules(mode: str) -> None:
 @pytest.mark.real_time
 def test_dask_workers_run_the_project(tmp_path_factory: pytest.TempPathFactory) -> None:
     pytest.importorskip("distributed")
-    with dask_cluster(tmp_path_factory.mktemp("dask")) as cluster:
+    with dask_cluster(tmp_path_factory.mktemp("dask"), hidden=Path.cwd()) as cluster:
         cluster.add_worker("worker")
         options = f"{SHORT} --seeds 2 --include . --runs-dir ../runs --cluster {cluster.address}"
         assert "2 passed" in python(f"-Pm splitbrain campaign nodes.py {options}", folder="kv")

@@ -9,7 +9,7 @@ from contextlib import contextmanager
 
 import pytest
 from dask_cluster import dask_cluster, wait_until
-from kv_project import COMMAND, build, create, needs_compiler, splitbrain
+from kv_project import build, create, needs_compiler, splitbrain
 from traced import needs_tracer
 
 pytest.importorskip("distributed")
@@ -31,7 +31,8 @@ def cluster(tmp_path, project):
 
 @contextmanager
 def campaign(project, cluster, *options, system="kv.py", name="night"):
-    command = [*COMMAND, "campaign", system, "--name", name, "--cluster", cluster.address, "--wait-for-workers", "5m"]
+    command = [cluster.python, "-m", "splitbrain", "campaign", system, "--name", name]
+    command += ["--cluster", cluster.address, "--wait-for-workers", "5m"]
     with (
         open(project / "output", "w") as log,
         subprocess.Popen(

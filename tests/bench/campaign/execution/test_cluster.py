@@ -5,7 +5,6 @@ import os
 import shutil
 import signal
 import subprocess
-import sys
 import tarfile
 import time
 from collections.abc import Iterator
@@ -14,7 +13,8 @@ from operator import itemgetter
 from pathlib import Path
 
 import pytest
-from dask_cluster import LOOPBACK
+from dask_cluster import LOOPBACK, login_variables
+from installations import python_with, python_with_splitbrain
 from killable import CYCLES, DIRECTORY, require_complete, start_campaign, wait_for_random_progress
 from traced import needs_tracer
 
@@ -32,16 +32,21 @@ distributed = pytest.importorskip("distributed")
 
 
 @pytest.fixture
-def address(tmp_path: Path, request: pytest.FixtureRequest, in_tmp_path: None) -> Iterator[str]:
+def address(
+    tmp_path: Path, tmp_path_factory: pytest.TempPathFactory, request: pytest.FixtureRequest, in_tmp_path: None
+) -> Iterator[str]:
     """The scheduler of a cluster with one worker, all on this machine. A parameter names the one without Splitbrain."""
-    Path("without").mkdir()
-    Path("without/splitbrain.py").write_text("raise ModuleNotFoundError('No module named splitbrain')")
-    here = [*LOOPBACK, "--scheduler-file", "scheduler.json"]
+    here = [*LOOPBACK, "--scheduler-file", str(tmp_path / "scheduler.json")]
     with ExitStack() as stack, open("log", "w") as log:
         for role in (["scheduler", "--port", "0"], ["worker", "--nthreads", "1"]):
-            command = [sys.executable, "-m", "dask", *role, *here]
-            path = {"PYTHONPATH": str(tmp_path / "without")} if getattr(request, "param", "") == role[0] else {}
-            process = stack.enter_context(subprocess.Popen(command, stdout=log, stderr=log, env=os.environ | path))
+            home = tmp_path_factory.mktemp(role[0])
+            if getattr(request, "param", "") == role[0]:
+                python = python_with(home / "python", "distributed")
+            else:
+                python = python_with_splitbrain(home / "python", "cluster")
+            command = [python, "-m", "dask", *role, *here]
+            process = subprocess.Popen(command, cwd=home, stdout=log, stderr=log, env=login_variables(home))
+            stack.enter_context(process)
             stack.callback(process.terminate)
         while not (Path("scheduler.json").exists() and Path("scheduler.json").stat().st_size):  # It is empty at first.
             assert process.poll() is None, Path("log").read_text()
@@ -95,6 +100,7 @@ def test_each_campaign_has_its_own_limits(address: str) -> None:
 
 @pytest.mark.slow
 @pytest.mark.long
+@pytest.mark.filterwarnings("ignore:Mismatched versions")  # Dask warns that pandas is missing too.
 @pytest.mark.parametrize("address", ["scheduler", "worker"], indirect=True)
 def test_a_cluster_without_splitbrain_is_refused_at_the_start(
     address: str, request: pytest.FixtureRequest, capsys: pytest.CaptureFixture[str]
