@@ -7,7 +7,7 @@ from importlib.util import find_spec
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from splitbrain.errors import UsageError
-from splitbrain.support.installation import install_command
+from splitbrain.support.installation import install_command, is_uploaded
 from splitbrain.support.loading import resolve
 
 if TYPE_CHECKING:
@@ -110,6 +110,19 @@ OLDEST_DRIVERS: Final[Mapping[str, tuple[str, str]]] = {
     "galera": ("pymysql", "1.2.4"),
 }
 """Each database's driver package, and the oldest version whose retry and error behavior the adapter supports."""
+DRIVER_MODULES: Final = (
+    "botocore",
+    "bson",
+    "kazoo",
+    "nats",
+    "pika",
+    "psycopg",
+    "pymongo",
+    "pymysql",
+    "redis",
+    "urllib3",
+)
+"""The top-level modules that the bundled adapters import for their clients."""
 
 
 def adapter_named(name: str) -> "Adapter":
@@ -124,6 +137,8 @@ def adapter_named(name: str) -> "Adapter":
 
 def missing_driver(name: str) -> str:
     """Return installation advice if the database's driver is missing or too old, and "" otherwise."""
+    if is_uploaded():  # An SSH host runs no clients.
+        return ""
     driver = DATABASES[name].driver if name in DATABASES else ""
     if driver and find_spec(driver) is None:
         return f"needs {driver}: {install_command(f'splitbrain[{name}]')}"
@@ -135,7 +150,7 @@ def _driver_advice(package: str, oldest: str) -> str:
 
     try:
         installed = version(package)
-    except PackageNotFoundError:  # A remote host has only stubs of the drivers.
+    except PackageNotFoundError:  # Importing the adapter reports it.
         return ""
     if _version_numbers(installed) >= _version_numbers(oldest):
         return _libpq_advice() if package == "psycopg" else ""

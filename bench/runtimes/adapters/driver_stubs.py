@@ -5,23 +5,26 @@ for that package. `except psycopg.Error` then works, but `psycopg.connect()` rai
 """
 
 import sys
-from collections.abc import Callable
 from importlib.machinery import ModuleSpec
 from types import ModuleType
-from typing import Final, NoReturn, TypeVar
+from typing import Final, NoReturn
 
 from splitbrain.errors import UsageError
+from splitbrain.systems.external.catalogue import DRIVER_MODULES
+from splitbrain.systems.system import System
 
-T = TypeVar("T")
+from ...definition import catalogue
 
 
-def without_drivers(load: Callable[[], T]) -> T:
-    """Call `load`, substituting a stub for each top-level package that it cannot import. Other errors propagate."""
-    sys.meta_path.append(_FINDER)
+def system_without_drivers(name: str) -> System:
+    """Load a system, substituting a stub for each top-level package that it cannot import. Other errors propagate."""
+    if catalogue.bundled(name):  # The host's own drivers may be too old to import the adapter.
+        _FINDER.packages.update(DRIVER_MODULES)
+    sys.meta_path.insert(0, _FINDER)
     try:
         while True:
             try:
-                return load()
+                return catalogue.system(name)
             except UsageError as error:
                 missing = error.__cause__.name if isinstance(error.__cause__, ModuleNotFoundError) else None
                 # Give up if no import failed, an installed package lacks a submodule, or the stub did not help.

@@ -23,12 +23,11 @@ from splitbrain.errors import UsageError
 from splitbrain.nemesis.fault import Fault
 from splitbrain.systems.database import Site, dial, ports_of, programs_of
 
-from ...definition import catalogue
 from ..assertions.files import READ_BYTES, Chunk, Deliver
 from ..processes.launch import die_with_parent_prefix
 from ..processes.networks.network import Loopback, Network, Proxies
 from ..processes.shims.interceptor import Interceptor
-from .driver_stubs import without_drivers
+from .driver_stubs import system_without_drivers
 from .local_server import LocalServer
 from .programs import find, versions
 from .server import Server
@@ -121,7 +120,7 @@ def _create_server(setup: Setup, deliver: Deliver) -> tuple[LocalServer, HostRes
     """Return the server, and a response with its program versions and any problems that keep it from running here."""
     directory = Path(setup.name).absolute()
     os.chdir(setup.project)
-    system = without_drivers(lambda: catalogue.system(setup.system))
+    system = system_without_drivers(setup.system)
     database = system.adapters.get(setup.workload, system.database)
     assert database is not None
 

@@ -1,4 +1,4 @@
-"""Remote mode on hosts that have only what the manual asks for. `bash .ci/run servers` runs this, and allows no skip."""
+"""Remote mode on hosts that have only what the manual asks for. `bash .ci/run servers` runs this."""
 
 import shutil
 import subprocess

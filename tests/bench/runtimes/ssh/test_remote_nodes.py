@@ -246,7 +246,7 @@ def test_an_agent_that_fails_is_quoted(ssh_hosts: sshd.Hosts) -> None:
 @pytest.mark.long
 def test_output_before_the_agent_starts_is_reported(ssh_hosts: sshd.Hosts, tmp_path: Path) -> None:
     chatty = tmp_path / "python"
-    chatty.write_text(f'#!/bin/sh\necho Welcome!\nexec python3 "$@"\n')
+    chatty.write_text('#!/bin/sh\necho Welcome!\nexec python3 "$@"\n')
     chatty.chmod(0o755)
     test = example(world="remote", remote=sshd.remote_for(ssh_hosts, 1, python=str(chatty)))
     with pytest.raises(UsageError, match="its shell prints text at login"):
