@@ -358,7 +358,7 @@ def missing_msgspec() -> str:
     if os.statvfs(CODE).f_flag & os.ST_NOEXEC:
         folder = os.path.dirname(os.getcwd())
         return f"{folder} is mounted noexec, so the uploaded msgspec cannot load: remount it with exec, or {install}"
-    python = f"Python {sys.version_info.major}.{sys.version_info.minor} on {os.uname().machine}"
+    python = f"its Python {sys.version_info.major}.{sys.version_info.minor}"
     return f"{python} cannot load the uploaded msgspec, which is compiled for your Python and platform: {install}"
 
 
