@@ -5,6 +5,7 @@ import os
 import re
 import shutil
 import subprocess
+import sys
 import sysconfig
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
@@ -73,7 +74,9 @@ def relative_path_hint(commands: Sequence[Sequence[str]], directory: Path) -> st
 
 def noexec_hint(program: str) -> str:
     """Return advice if the program's file system forbids executing it; otherwise ""."""
-    if os.sep not in program or not os.path.isfile(program) or not os.statvfs(program).f_flag & os.ST_NOEXEC:
+    if sys.platform != "linux" or os.sep not in program or not os.path.isfile(program):
+        return ""
+    if not os.statvfs(program).f_flag & os.ST_NOEXEC:
         return ""
     mount_point = next(filter(os.path.ismount, Path(program).resolve().parents))
     return (
