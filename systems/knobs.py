@@ -26,10 +26,10 @@ class Knob:
     Knob(default=6, low=1, high=64, off=None)
 
     Args:
-        default: The value in all other runs.
+        default: The value in all other runs. It may lie outside the range.
         low: The smallest value, which is 0 or more.
         high: The largest value.
-        off: A value outside the range that turns the feature off. It is never drawn, but `-o` and `default` accept it.
+        off: A value outside the range that turns the feature off. It is never drawn, but `-o` accepts it.
     """
 
     default: int
@@ -45,13 +45,18 @@ class Knob:
             raise UsageError(f"Knob: the range is {self.low} to {self.high}: choose 0 <= low <= high < 2**63")
         if self.off is not None and self.low <= self.off <= self.high:
             raise UsageError(f"Knob: off={self.off} is within the range: remove it, or narrow the range")
-        if not _accepts(self, self.default):
-            raise UsageError(f"Knob: default={self.default} is outside {self.low} to {self.high}: widen the range")
+        if abs(self.default) > MAX_VALUE:
+            raise UsageError(f"Knob: default={self.default} has more than 63 bits: use a larger unit")
 
 
 def describe_range(knob: Knob) -> str:
-    """For example: 1 to 1000, or -1 for off."""
-    return f"{knob.low} to {knob.high}" + ("" if knob.off is None else f", or {knob.off} for off")
+    """Describe the values that `-o` accepts. For example: 1 to 100, or 1000, or -1 for off."""
+    choices = [f"{knob.low} to {knob.high}"]
+    if not knob.low <= knob.default <= knob.high and knob.default != knob.off:
+        choices.append(str(knob.default))
+    if knob.off is not None:
+        choices.append(f"{knob.off} for off")
+    return ", or ".join(choices)
 
 
 def parse_integer(text: str) -> int | None:
@@ -92,4 +97,4 @@ def takes_keyword(function: Callable[..., object], name: str, positional_count: 
 
 
 def _accepts(knob: Knob, value: int) -> bool:
-    return knob.low <= value <= knob.high or value == knob.off
+    return knob.low <= value <= knob.high or value in (knob.default, knob.off)

@@ -52,9 +52,9 @@ def draw_knobs(knobs: Mapping[str, Knob], seed: int, rule: KnobRule = "any") -> 
 
 
 def nearest_values(knobs: Mapping[str, Knob], options: Iterable[tuple[str, str]]) -> dict[str, int]:
-    """Return the knob values among an earlier run's options, limited to the current ranges."""
+    """Return the knob values among an earlier run's options, limited to the current ranges. A default stays."""
     return {
-        name: _clamp(knobs[name], value)
+        name: value if value == knobs[name].default else _clamp(knobs[name], value)
         for name, text in options
         if name in knobs and (value := parse_integer(text)) is not None and value != knobs[name].off
     }

@@ -17,7 +17,7 @@ CLIENT = Http(read="GET /{key}", write="PUT /{key} {value}")
 
 
 @pytest.mark.parametrize(
-    "change", [{"low": -2}, {"low": 0.5}, {"low": True}, {"high": 0}, {"high": 2**63}, {"default": 17}, {"off": 2}]
+    "change", [{"low": -2}, {"low": 0.5}, {"low": True}, {"high": 0}, {"high": 2**63}, {"default": 2**63}, {"off": 2}]
 )
 def test_invalid_knobs_are_refused(change: dict) -> None:
     with pytest.raises(UsageError, match="Knob: "):
@@ -28,6 +28,13 @@ def test_invalid_knobs_are_refused(change: dict) -> None:
 def test_invalid_values_are_refused(text: str) -> None:
     with pytest.raises(UsageError, match="from 1 to 64"):
         run("raft", options={"batch_size": text})
+
+
+def test_a_default_may_lie_outside_the_range() -> None:
+    knobs = {"size": Knob(default=1000, low=5, high=100)}
+    assert knob_values(knobs, []) == knob_values(knobs, [("size", "1000")]) == {"size": 1000}
+    with pytest.raises(UsageError, match="from 5 to 100, or 1000, not '101'"):
+        knob_values(knobs, [("size", "101")])
 
 
 def test_a_knob_can_be_turned_off() -> None:

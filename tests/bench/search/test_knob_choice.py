@@ -38,6 +38,13 @@ def test_options_and_earlier_planners_fix_knobs() -> None:
     assert not open_knobs(Test("raft", planner=8))
 
 
+def test_a_default_outside_the_range_is_kept_but_never_drawn() -> None:
+    knobs = {"size": Knob(default=1000, low=5, high=7)}
+    assert {draw_knobs(knobs, seed).get("size") for seed in range(100)} == {None, 5, 6, 7}
+    assert nearest_values(knobs, [("size", "1000")]) == {"size": 1000}
+    assert nearest_values(knobs, [("size", "999")]) == {"size": 7}
+
+
 def test_a_rerun_stays_within_a_narrowed_range() -> None:
     assert nearest_values({"size": Knob(default=9, low=5, high=9)}, [("size", "2"), ("gone", "3")]) == {"size": 5}
 
