@@ -12,6 +12,7 @@ from splitbrain.bench.runtimes.tracer.machine import Machine
 from splitbrain.bench.runtimes.tracer.relay import Relay
 from splitbrain.bench.runtimes.tracer.self_test import best_isolation, tracer_unavailable_reason
 from splitbrain.bench.runtimes.tracer.simulation import Simulation
+from splitbrain.bench.runtimes.tracer.tracer import Slice, Tracer
 from splitbrain.support.units import SECOND
 
 PROGRAMS = Path(__file__).parents[1] / "bench" / "runtimes" / "tracer" / "traced_programs"
@@ -52,6 +53,14 @@ class Host:
     def close(self) -> None:
         self.relay.close()
         self.simulation.close()
+
+
+def run_until_idle(tracer: Tracer, node: int, wall: int, data: bytes = b"") -> list[Slice]:
+    """Give a started node its input, and run it until all its threads have ended or wait for ever."""
+    slices = [tracer.advance(node, 0, wall, data)]
+    while (time := slices[-1].next) is not None:
+        slices.append(tracer.advance(node, time, wall))
+    return slices
 
 
 def require(tool: str) -> None:

@@ -35,7 +35,10 @@ public:
     }
 
     // The node reads a request or a message.
-    void note_input(const Node& node) { servers_[node.number].inputs++; }
+    void note_input(Node& node) {
+        node.has_read_input = true;
+        servers_[node.number].inputs++;
+    }
 
     // Call before a write or a size change.
     void note_write(const Thread& thread, const Descriptor& file, const struct stat& status) {

@@ -13,6 +13,11 @@ namespace tracer {
 
 constexpr Time watchdog_period = 20 * millisecond;   // of real time
 constexpr Time first_preemption_limit = 2 * second;  // until a node is interrupted for the first time
+// The limit of CPU time until a node first reads input. OpenSearch's JVM computes for about 6 s while it starts, and
+// for longer on a slow machine. A loop that never ends costs this only once per run.
+constexpr Time startup_preemption_limit = 60 * second;
+
+inline bool has_preempted_any_node = false;
 
 // The thread's process has been killed while the tracer was working on it.
 struct Killed {};
@@ -66,7 +71,7 @@ inline std::string kernel_call(const Thread& thread) {
 
 inline void preempt(Thread& thread, const std::string& reason) {
     thread.node().warnings.insert(reason + ", and was interrupted by force, so this run cannot be reproduced exactly");
-    thread.is_preempted = thread.node().was_preempted = true;
+    thread.is_preempted = thread.node().was_preempted = has_preempted_any_node = true;
     ptrace(PTRACE_INTERRUPT, thread.id, 0, 0);
 }
 
@@ -84,10 +89,11 @@ inline Time first_idle_check(const Node& node) {
 }
 
 // Wait until the thread stops, and return its status. Only computing and sleeping count toward the limit, so host load
-// does not trigger it. A forced interruption advances virtual time by about the limit.
+// does not trigger it. A forced interruption advances virtual time by about `limit`.
 inline int wait_for_stop(Thread& thread, WatchdogState& watchdog) {
     // After one preemption, the run is irreproducible anyway, so later ones need not wait long.
     Time limit = thread.node().was_preempted ? watchdog_period : first_preemption_limit;
+    Time cpu_limit = thread.node().has_read_input || has_preempted_any_node ? limit : startup_preemption_limit;
     auto& [next_idle_check, start_time, slept, has_fired] = watchdog;
     int status;
     while (waitpid(thread.id, &status, __WALL) < 0) {
@@ -99,15 +105,16 @@ inline int wait_for_stop(Thread& thread, WatchdogState& watchdog) {
         if (start_time < 0) start_time = used;
         if (state == 'S') slept += watchdog_period;
         if (has_fired) continue;
-        if (used - start_time + slept < limit) {
+        if (used - start_time + slept < cpu_limit && slept < limit) {
             if (used - start_time <= next_idle_check || state != 'R') continue;
             next_idle_check = (used - start_time) * 3 / 2;  // exponential backoff
             // Stop the thread only so that the scheduler can check it for an idle loop.
             ptrace(PTRACE_INTERRUPT, thread.id, 0, 0);
             continue;
         }
+        std::string seconds = std::to_string(std::max(cpu_limit, first_preemption_limit) / second);
         preempt(thread, state == 'S' ? "blocked in system call " + kernel_call(thread) + ", which is not simulated"
-                                     : "computed for 2 s without a system call");
+                                     : "computed for " + seconds + " s without a system call");
         has_fired = true;
         shared_page->now += limit + watchdog_period;
     }
