@@ -4,7 +4,7 @@ import mmap
 import os
 import re
 import shutil
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import Final
 
@@ -51,6 +51,9 @@ HEAP_DEPENDENT_LIBRARIES: Final[Mapping[str, str]] = {"/grpc/_cython/cygrpc.": "
 
 A short run has only a few possible orders, so a rerun with `PADDING_VARIABLES` is too often identical by chance.
 """
+
+VERSION_MANAGERS: Final = ("pyenv", "rbenv", "nodenv", "goenv", "jenv", "plenv", "asdf", "mise")
+"""Programs that put shims into a folder named `shims`, and that have a subcommand `which`."""
 
 SHELLS: Final = ("sh", "bash", "dash", "zsh")
 _GO_ELF_NOTE: Final = b"\4\0\0\0Go\0\0"
@@ -102,6 +105,19 @@ def login_variables(caller: Mapping[str, str]) -> dict[str, str]:
 def heap_dependent_library(paths: Sequence[str]) -> str:
     """Return the name of the first of `HEAP_DEPENDENT_LIBRARIES` that is among these files, or ""."""
     return next((name for part, name in HEAP_DEPENDENT_LIBRARIES.items() for path in paths if part in path), "")
+
+
+def shim_warning(paths: Iterable[str]) -> str:
+    """Return a warning about the first of these files that is a version manager's shim, or ""."""
+    for path in paths:
+        root, separator, name = path.rpartition("/shims/")
+        if separator and "/" not in name and shutil.which(path):
+            manager = os.path.basename(root).removeprefix(".")
+            remedy = (
+                f"the path that `{manager} which {name}` prints" if manager in VERSION_MANAGERS else "the real path"
+            )
+            return f"{path} is a version manager's shim, which can double the cost of a run: use {remedy}"
+    return ""
 
 
 def tracer_environment(caller: Mapping[str, str]) -> dict[str, str]:

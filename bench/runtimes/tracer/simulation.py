@@ -28,6 +28,7 @@ from ..permission_hints import remedy
 from ..runtime import FatalSignal
 from .call_log import ADAPTER, TracerFiles
 from .data_flow import DataFlow
+from .environment import shim_warning
 from .isolation import has_random_addresses
 from .quotas import quotas
 from .self_test import best_isolation, tracer_unavailable_reason
@@ -153,8 +154,10 @@ class Simulation:
 
     @property
     def warnings(self) -> list[str]:
-        """The remarks, the advice, and a warning about mapped files that power failures could not test."""
+        """The remarks, the advice, and warnings about a shim and about mapped files that power failures missed."""
         messages = [*self.remarks, *with_subjects(self.advice)]
+        if shim := shim_warning((*self.server_files(), *self.client_files())):
+            messages.append(shim)
         if not self.mapped:
             return messages
         files = ", ".join(sorted(self.mapped)[:MAX_LISTED_FILES])
