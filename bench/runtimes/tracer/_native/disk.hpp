@@ -209,16 +209,21 @@ public:
     }
 
     // Adds a write for each page that was changed through a mapping. This must precede a write, and a sync.
-    void note_mapped_writes(ino_t inode, Range range = {}) {
+    // Returns whether it has found such a page.
+    bool note_mapped_writes(ino_t inode, Range range = {}) {
         FileSnapshot* file = snapshot_of(inode);
-        if (!file) return;
+        if (!file) return false;
         std::optional<Pages> changed = file->refresh(range);
-        if (!changed) return persist_file(inode);
+        if (!changed) {
+            persist_file(inode);
+            return false;
+        }
         Word size = file->size();
         for (auto& [start, before] : *changed) {
             Word count = std::min(file_page_size, size - start);
             add(Write{inode, start, count, size, before.substr(0, count)});
         }
+        return !changed->empty();
     }
 
     void note_mapped_writes() {
@@ -462,7 +467,7 @@ inline void mount_disk(Disk& disk, const std::string& directory, SyncScope sync_
     disk.sync_scope = is_legacy && sync_scope == SyncScope::file ? SyncScope::journal : sync_scope;
     disk.random = {seed};
     disk.errors = errors;
-    note_new_directories(disk.directory);
+    note_new_entries(disk.directory);
 }
 
 inline void unmount_disks() {

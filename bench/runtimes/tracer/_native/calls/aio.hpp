@@ -81,7 +81,7 @@ inline int64_t aio_read(Thread& thread, const OpenFile& file, const iocb& reques
 inline int64_t aio_write(Thread& thread, const OpenFile& file, const iocb& request, int flags) {
     std::string bytes = load_bytes(thread, buffers_of(thread, request));
     Word start = flags & O_APPEND ? file.status.st_size : request.aio_offset;
-    Disk* disk = account_file_write(thread, file);
+    Disk* disk = account_file_write(thread, file, !bytes.empty());
     Range range{start, start + bytes.size()};
     if (bytes.empty()) disk = nullptr;
     if (disk) {

@@ -183,12 +183,8 @@ inline void apply_emulated_owner(const Process& process, Inode inode, uint32_t& 
 }
 
 // chown, lchown and fchown take (file, user, group); fchownat takes (directory, path, user, group, flags).
-inline void emulate_chown(Thread& thread, const std::string& path) {
-    Word call = thread.call();
-    bool targets_link = call == SYS_lchown || (call == SYS_fchownat && thread.argument(4) & AT_SYMLINK_NOFOLLOW);
-    struct stat file;
-    if ((targets_link ? lstat : stat)(path.c_str(), &file) < 0) throw SyscallError{errno};
-    int index = call == SYS_fchownat ? 2 : 1;
+inline void emulate_chown(Thread& thread, const struct stat& file) {
+    int index = thread.call() == SYS_fchownat ? 2 : 1;
     if (int user = thread.argument(index); user != -1) times_of(file).user = user;
     if (int group = thread.argument(index + 1); group != -1) times_of(file).group = group;
     set_result(thread, 0);

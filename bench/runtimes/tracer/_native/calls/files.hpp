@@ -4,6 +4,7 @@
 #include <sys/statfs.h>
 #include <sys/sysmacros.h>
 
+#include "../caller.hpp"
 #include "../disk.hpp"
 #include "../namespaces.hpp"
 #include "../outside.hpp"
@@ -30,19 +31,22 @@ inline Time start_of_run() {
 }
 
 struct VirtualTimes {
-    timespec modified, accessed;
+    timespec modified, accessed, changed, created;
 };
 
 // Files from before the run keep their times, by which Python and others know that their caches are fresh.
 // Directories do not, because the rest of the machine changes them.
 inline VirtualTimes virtual_times(mode_t mode, Inode inode, timespec real_mtime) {
     bool predates_run = S_ISREG(mode) && nanoseconds(real_mtime) < start_of_run();
-    timespec modified = predates_run ? real_mtime : to_timespec(default_file_time);
     auto found = file_times.find(inode);
-    if (found == file_times.end() || !(S_ISREG(mode) || S_ISDIR(mode) || S_ISLNK(mode))) return {modified, modified};
-    const FileTimes& times = found->second;
-    if (times.modified) modified = to_timespec(*times.modified);
-    return {modified, times.accessed ? to_timespec(*times.accessed) : modified};
+    bool is_recorded = found != file_times.end() && (S_ISREG(mode) || S_ISDIR(mode) || S_ISLNK(mode));
+    static const FileTimes unrecorded;
+    const FileTimes& times = is_recorded ? found->second : unrecorded;
+    auto time_or = [](std::optional<Time> time, timespec fallback) { return time ? to_timespec(*time) : fallback; };
+    timespec modified = time_or(times.modified, predates_run ? real_mtime : to_timespec(default_file_time));
+    if (has_former_files) return {modified, time_or(times.accessed, modified), modified, modified};
+    timespec created = to_timespec(times.created.value_or(default_file_time));
+    return {modified, time_or(times.accessed, created), time_or(times.changed, modified), created};
 }
 
 // Detect polling for a file: over 1,000 accesses to the same few paths. Return whether the thread was paused, in which
@@ -94,9 +98,10 @@ inline void on_stat(Thread& thread) {
         if (throttle_path_call(thread) || execute(thread, thread.call()) < 0) return;
         file = load<struct stat>(thread, address);
     }
-    auto [modified, accessed] = virtual_times(file.st_mode, {file.st_dev, file.st_ino}, file.st_mtim);
-    file.st_ctim = file.st_mtim = modified;
-    file.st_atim = accessed;
+    VirtualTimes times = virtual_times(file.st_mode, {file.st_dev, file.st_ino}, file.st_mtim);
+    file.st_mtim = times.modified;
+    file.st_atim = times.accessed;
+    file.st_ctim = times.changed;
     // Hide the links by which the simulated disk preserves removed files.
     file.st_nlink -= hidden_links_of({file.st_dev, file.st_ino});
     apply_emulated_owner(thread.process, {file.st_dev, file.st_ino}, file.st_uid, file.st_gid);
@@ -108,9 +113,12 @@ inline void on_statx(Thread& thread) {
     if (throttle_path_call(thread) || execute(thread, SYS_statx) < 0) return;
     auto file = load<struct statx>(thread, thread.argument(4));
     Inode inode{makedev(file.stx_dev_major, file.stx_dev_minor), file.stx_ino};
-    auto [modified, accessed] = virtual_times(file.stx_mode, inode, {file.stx_mtime.tv_sec, file.stx_mtime.tv_nsec});
-    file.stx_btime = file.stx_ctime = file.stx_mtime = {modified.tv_sec, uint32_t(modified.tv_nsec)};
-    file.stx_atime = {accessed.tv_sec, uint32_t(accessed.tv_nsec)};
+    VirtualTimes times = virtual_times(file.stx_mode, inode, {file.stx_mtime.tv_sec, file.stx_mtime.tv_nsec});
+    auto timestamp = [](timespec time) { return statx_timestamp{time.tv_sec, uint32_t(time.tv_nsec)}; };
+    file.stx_mtime = timestamp(times.modified);
+    file.stx_atime = timestamp(times.accessed);
+    file.stx_ctime = timestamp(times.changed);
+    file.stx_btime = timestamp(times.created);
     file.stx_nlink -= hidden_links_of(inode);
     apply_emulated_owner(thread.process, inode, file.stx_uid, file.stx_gid);
     store(thread, thread.argument(4), file);
@@ -136,6 +144,8 @@ inline void on_utimensat(Thread& thread) {
     VirtualTimes before = virtual_times(file.st_mode, {file.st_dev, file.st_ino}, file.st_mtim);
     times_of(file).accessed = resolve(requested[0], before.accessed);
     times_of(file).modified = resolve(requested[1], before.modified);
+    if (requested[0].tv_nsec != UTIME_OMIT || requested[1].tv_nsec != UTIME_OMIT)
+        update_ctime({file.st_dev, file.st_ino});
 }
 
 // statfs and fstatfs take (file, result). Report a half-full disk of fixed size, because the real free space varies.
@@ -158,29 +168,48 @@ inline void open_with_content(Thread& thread, int index, const std::string& text
     unlink(path.c_str());
 }
 
+// Give the user `nobody` the server's private home. Java takes its home from this file, and not from HOME. An
+// unprivileged server keeps the caller's access to files, so root's would otherwise create /nonexistent.
+inline std::optional<std::string> user_database(const Process& process, std::string_view path, Word flags) {
+    bool is_read = (flags & O_ACCMODE) == O_RDONLY;
+    if (path != "/etc/passwd" || !is_read || process.container || has_former_files) return std::nullopt;
+    std::string text = read_file("/etc/passwd");
+    // A line is name:password:user id:group id:comment:home:shell.
+    size_t ids = text.find(":x:65534:");
+    if (ids == std::string::npos) return std::nullopt;
+    size_t end = text.rfind(':', text.find('\n', ids)), start = text.rfind(':', end - 1) + 1;
+    return text.replace(start, end - start, caller_folder + "/home");
+}
+
+inline bool is_tmpfile(Word flags) { return (flags & O_TMPFILE) == O_TMPFILE && !has_former_files; }
+
+// Perform an open, openat or creat with these flags, and record a truncation or a new unnamed file.
+inline void execute_open(Thread& thread, Word flags) {
+    int descriptor = execute(thread, thread.call());
+    if (descriptor < 0) return;
+    const CachedFd& file = cached_fd(thread, descriptor);
+    if (is_tmpfile(flags)) record_creation(**file.descriptor, "");
+    if (file.status.st_size) return;
+    if (flags & O_TRUNC || has_former_files) update_mtime(file.status);
+    // ext4 flushes a truncated file at its next close. Closing it while it is still empty avoids that cost.
+    if (flags & O_TRUNC && S_ISREG(file.status.st_mode)) reopen_for_reading(*file.descriptor);
+}
+
 // open(path, flags) and openat(directory, path, flags).
 inline void on_open(Thread& thread, const std::string& path) {
     int index = open_path_index(thread);
+    Word flags = thread.argument(index + 1);
     if (throttle_path_polling(thread, path)) return;
     // libuuid would carry its counter between runs. Without this file, it picks a seeded random one.
     if (path == "/var/lib/libuuid/clock.txt") throw SyscallError{ENOENT};
     // Python must always compile a project's modules, because cached bytecode would change the run.
-    if (!(thread.argument(index + 1) & O_CREAT) && is_in_hidden_pycache(thread, path)) throw SyscallError{ENOENT};
+    if (!(flags & O_CREAT) && is_in_hidden_pycache(thread, path)) throw SyscallError{ENOENT};
     if (auto text = simulated_content(thread, path)) return open_with_content(thread, index, *text);
     if (auto text = resolver_file(thread.process, path)) return open_with_content(thread, index, *text);
-    if (!(thread.argument(index + 1) & (O_CREAT | O_TRUNC))) {
-        // An assertion SDK prefers this library to its file (`VOIDSTAR` in bench/runtimes/assertions/files.py).
-        if (path == "/usr/lib/libvoidstar.so" && execute(thread, thread.call()) >= 0) ask_bench("voidstar");
-        return;
-    }
-    int descriptor = execute(thread, thread.call());
-    if (descriptor < 0) return;
-    const CachedFd& file = cached_fd(thread, descriptor);
-    // An empty file may just have been created or truncated.
-    if (file.status.st_size) return;
-    update_mtime(file.status);
-    // ext4 flushes a truncated file at its next close. Closing it while it is still empty avoids that cost.
-    if (thread.argument(index + 1) & O_TRUNC && S_ISREG(file.status.st_mode)) reopen_for_reading(*file.descriptor);
+    if (auto text = user_database(thread.process, path, flags)) return open_with_content(thread, index, *text);
+    if (flags & (O_CREAT | O_TRUNC) || is_tmpfile(flags)) return execute_open(thread, flags);
+    // An assertion SDK prefers this library to its file (`VOIDSTAR` in bench/runtimes/assertions/files.py).
+    if (path == "/usr/lib/libvoidstar.so" && execute(thread, thread.call()) >= 0) ask_bench("voidstar");
 }
 
 }  // namespace tracer

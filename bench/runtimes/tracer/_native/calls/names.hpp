@@ -54,10 +54,13 @@ struct DirectoryEntry {
         return found;
     }
 
-    bool exists() const {
+    std::optional<Inode> inode() const {
         struct stat found;
-        return fstatat(*directory, name.c_str(), &found, AT_SYMLINK_NOFOLLOW) == 0;
+        if (fstatat(*directory, name.c_str(), &found, AT_SYMLINK_NOFOLLOW) < 0) return std::nullopt;
+        return Inode{found.st_dev, found.st_ino};
     }
+
+    bool exists() const { return inode().has_value(); }
 
     Descriptor open_entry(int flags = O_NOFOLLOW) const {
         return Descriptor(openat(*directory, name.c_str(), O_PATH | O_CLOEXEC | flags));
@@ -66,6 +69,11 @@ struct DirectoryEntry {
     void touch_directory(const Thread& thread) const {
         if (!disk) warn_if_outside_run(thread, "changed", directory, name);
         if (struct stat status; fstat(*directory, &status) == 0) update_mtime(status);
+    }
+
+    void note_creation(const Thread& thread) const {
+        touch_directory(thread);
+        record_creation(*directory, name.c_str());
     }
 
     void add_if_changed(DirectoryChange& update) const {
@@ -89,10 +97,15 @@ inline bool preserve_removed(const DirectoryEntry& entry, Word sequence, Directo
     return true;
 }
 
-// Perform the call, and update the timestamps of the parent directories and of any new directory or symbolic link.
+// Perform the call, and update the times of the parent directories and of the files that gain or lose the name.
 inline void execute_entry_change(Thread& thread, const DirectoryEntry& target, const DirectoryEntry* source) {
     Word call = thread.call();
+    std::optional<Inode> replaced = target.inode();
     if (execute(thread, call) < 0) return;
+    std::optional<Inode> named = target.inode();
+    if (named == replaced && !has_former_files) return;  // A rename between two links of one file does nothing.
+    for (std::optional<Inode> file : {replaced, named})
+        if (file) update_ctime(*file);
     if (source) source->touch_directory(thread);
     target.touch_directory(thread);
     if (source) data_flow.note_update(thread, target.open_entry());
@@ -189,7 +202,10 @@ inline bool truncate_path(Thread& thread, const std::string& path, Word size) {
 
 // truncate(path, size). The kernel rejects a negative size.
 inline void on_truncate(Thread& thread) {
-    if (int64_t(thread.argument(1)) >= 0) truncate_path(thread, load_path(thread, {0}), thread.argument(1));
+    if (int64_t(thread.argument(1)) < 0) return;
+    std::string path = load_path(thread, {0});
+    if (!truncate_path(thread, path, thread.argument(1)) || has_former_files) return;
+    if (struct stat file; execute(thread, SYS_truncate) == 0 && stat(path.c_str(), &file) == 0) update_mtime(file);
 }
 
 // open(path, flags), openat(directory, path, flags) and creat(path), which may create or truncate a file.
@@ -197,20 +213,28 @@ inline void on_open_or_create(Thread& thread, const std::string& given_path) {
     bool is_creat = thread.call() == SYS_creat;
     PathArguments indices = thread.call() == SYS_openat ? PathArguments{1, 0} : PathArguments{0};
     Word flags = is_creat ? O_CREAT | O_TRUNC : thread.argument(indices.path + 1);
-    auto perform_open = [&] { is_creat ? void(execute(thread, SYS_creat)) : on_open(thread, given_path); };
+    auto perform_open = [&] {
+        if (!is_creat) return on_open(thread, given_path);
+        has_former_files ? void(execute(thread, SYS_creat)) : execute_open(thread, flags);
+    };
     if (!(flags & (O_CREAT | O_TRUNC))) return perform_open();
 
     std::string path = path_for_tracer(thread, indices, given_path);
     if (flags & O_TRUNC && !truncate_path(thread, path, 0)) return;
-    if (struct stat file; lstat(path.c_str(), &file) == 0) return perform_open();
+    if (struct stat file; lstat(path.c_str(), &file) == 0) {
+        bool is_dangling = S_ISLNK(file.st_mode) && !has_former_files && stat(path.c_str(), &file) < 0;
+        perform_open();
+        if (char target[PATH_MAX]; is_dangling && realpath(path.c_str(), target))
+            DirectoryEntry(target).note_creation(thread);
+        return;
+    }
     DirectoryEntry entry(path);
     if (entry.exists()) return perform_open();  // the path ends with a slash
     if (entry.disk && maybe_delay_change(thread, *entry.disk)) return;
     if (entry.disk && flags & O_CREAT && stops_before_entry_change(thread, entry)) return;
     perform_open();
     if (!entry.exists()) return;
-    entry.touch_directory(thread);
-    record_creation(*entry.directory, entry.name.c_str());
+    entry.note_creation(thread);
     // The new file may reuse an inode, so drop the earlier file's fallocate ranges and, below, its other state.
     if (struct stat file; fstatat(*entry.directory, entry.name.c_str(), &file, 0) == 0) release_reserved(file, 0);
     DirectoryChange update;

@@ -151,7 +151,10 @@ inline void on_msync(Thread& thread) {
     if (execute(thread, SYS_msync, {{2, MS_ASYNC}}) < 0 || !is_sync || !disk) return;
     std::vector<MappedRange> parts = mapped_at(thread, {start, start + length});
     for (const MappedRange& part : parts) {
-        disk->note_mapped_writes(part.file, part.range);
+        bool is_modified = disk->note_mapped_writes(part.file, part.range);
+        // Linux updates the time at the write, which the tracer cannot see. POSIX permits any time until the msync.
+        if (struct stat file; is_modified && !has_former_files && stat(part.path.c_str(), &file) == 0)
+            update_mtime(file);
         if (Descriptor file(open(part.path.c_str(), O_PATH | O_CLOEXEC)); file) data_flow.note_sync(thread, file);
     }
     if (draw_failure(*disk, disk->errors.syncs)) {

@@ -2,6 +2,7 @@
 // becomes an `Endpoint` when it is bound or connected, and has no file. The kernel handles other Unix sockets.
 #pragma once
 #include "connections.hpp"
+#include "names.hpp"
 
 namespace tracer {
 
@@ -18,8 +19,12 @@ inline Endpoint* adopt_unix_socket(Thread& thread, const OpenFile& socket) {
 
 inline void bind_other_socket(Thread& thread, OpenFile& socket) {
     if (Endpoint* endpoint = adopt_unix_socket(thread, socket)) return bind_endpoint(thread, socket, *endpoint);
-    if (socket.option<int>(SO_DOMAIN) == AF_UNIX) note_unix_binding(thread);
-    bind_socket(thread, socket);
+    if (socket.option<int>(SO_DOMAIN) != AF_UNIX) return bind_socket(thread, socket);
+    note_unix_binding(thread);
+    std::string path = load_unix_path(thread);
+    if (has_former_files || path.empty() || execute(thread, SYS_bind) < 0) return;
+    DirectoryEntry entry(path_for_tracer(thread, {1}, path));
+    if (struct stat directory; fstat(*entry.directory, &directory) == 0) update_mtime(directory);
 }
 
 inline void connect_other_socket(Thread& thread, OpenFile& socket) {

@@ -86,17 +86,19 @@ inline void require_space(Disk& disk, const OpenFile& file, Range range) {
         throw SyscallError{ENOSPC};
 }
 
-// Return the byte range that a write call will cover. `flags` are the file's status flags.
 // The calls take (descriptor, buffer or buffers, count). The pwrite calls add an offset, and pwritev2 also options.
+inline Word size_of_write(const Thread& thread) {
+    if (thread.call() == SYS_write || thread.call() == SYS_pwrite64) return thread.argument(2);
+    return total_size(load_array<iovec>(thread, thread.argument(1), thread.argument(2)));
+}
+
+// Return the byte range that a write call will cover. `flags` are the file's status flags.
 inline Range range_of_write(const Thread& thread, const OpenFile& file, int flags) {
     Word call = thread.call();
     int64_t start = call == SYS_write || call == SYS_writev ? -1 : thread.argument(3);
     if (start < 0) start = lseek(*file.fd, 0, SEEK_CUR);
     if (flags & O_APPEND) start = file.status.st_size;
-    Word count = thread.argument(2);
-    if (call != SYS_write && call != SYS_pwrite64)
-        count = total_size(load_array<iovec>(thread, thread.argument(1), count));
-    return {Word(start), start + std::min<Word>(count, INT32_MAX)};
+    return {Word(start), start + std::min<Word>(size_of_write(thread), INT32_MAX)};
 }
 
 // Return the range with its leading data, for reports.
@@ -130,7 +132,10 @@ inline Range synced_by_write(Range written) {
 // write and writev, and pwrite64, pwritev and pwritev2, which have an offset.
 // With O_SYNC or O_DSYNC a sync follows the write. Until it ends, a power failure may tear the write.
 inline void write_regular_file(Thread& thread, OpenFile& file) {
-    Disk* disk = account_file_write(thread, file);
+    // The send calls fail on a file with ENOTSOCK.
+    bool is_send = thread.call() == SYS_sendto || thread.call() == SYS_sendmsg || thread.call() == SYS_sendmmsg;
+    if (is_send && !has_former_files) return;
+    Disk* disk = account_file_write(thread, file, has_former_files || size_of_write(thread));
     if (!disk) return;
     int flags = flags_of_write(file, thread.call() == SYS_pwritev2 ? thread.argument(5) : 0);
     Range range = range_of_write(thread, file, flags);
@@ -162,8 +167,8 @@ inline void on_pwrite(Thread& thread) {
 
 inline void on_ftruncate(Thread& thread) {
     OpenFile file(thread);
-    Disk* disk = account_file_write(thread, file);
     int64_t size = thread.argument(1);
+    Disk* disk = account_file_write(thread, file, size >= 0);
     if (!disk || size < 0 || maybe_delay_change(thread, *disk)) return;
     const char* call = size > file.status.st_size ? "extend" : "truncate";
     if (!stops_at_file_point(thread, *disk, call, relative_path(*disk, file.fd), false, /* new_path */ "", {size}))
@@ -188,7 +193,9 @@ inline void on_fallocate(Thread& thread) {
         // Mode 0 may extend the file, so record its current size.
         if (!mode) note_truncation(thread, *disk, file.fd, file.status.st_size);
     }
-    if (allocates && execute(thread, SYS_fallocate) == 0) reserve(file.status, range);
+    if ((has_former_files && !allocates) || execute(thread, SYS_fallocate) < 0) return;
+    if (allocates) reserve(file.status, range);
+    if (!has_former_files) update_mtime(file.status);
 }
 
 // Off for stored runs of earlier releases, in which copied data was durable at once.
@@ -197,7 +204,7 @@ inline const bool tracks_copies = !getenv("SPLITBRAIN_DURABLE_COPIES");
 // Record a copy from another descriptor. Without a range, the file's content is treated as durable. Return false
 // if the thread must wait first.
 inline bool prepare_copy_to_file(Thread& thread, const OpenFile& file, std::optional<Range> range) {
-    Disk* disk = account_file_write(thread, file);
+    Disk* disk = account_file_write(thread, file, range && range->start < range->end);
     ino_t inode = file.status.st_ino;
     if (!tracks_copies || !range || (disk && disk->snapshot_of(inode))) {
         persist_file(file.status);
@@ -239,7 +246,11 @@ inline void on_copy_file_range(Thread& thread) {
     prepare_copy_to_file(thread, output, range_of_copy(thread, input, output));
 }
 
-// The FICLONE and FICLONERANGE ioctls.
-inline void on_clone_file(Thread& thread) { prepare_copy_to_file(thread, OpenFile(thread), std::nullopt); }
+// The FICLONE and FICLONERANGE ioctls, which most file systems refuse.
+inline void on_clone_file(Thread& thread) {
+    OpenFile file(thread);
+    prepare_copy_to_file(thread, file, std::nullopt);
+    if (!has_former_files && execute(thread, SYS_ioctl) == 0) update_mtime(file.status);
+}
 
 }  // namespace tracer
