@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import Final, TypeAlias, TypeGuard
 
 from ..admin import steps_of
-from ..database import Adapter, AdminStep, Site
+from ..database import Adapter, AdminStep, Refused, Site, Unknown
 from ..groups import group_of
 from .channels import Channel, ClassChannel, CommandChannel, ProtocolChannel, TcpChannel
 from .client import StoreClient
@@ -143,8 +143,14 @@ class StoreAdapterWithRoles(StoreAdapter):
     """A separate class, because Splitbrain polls every adapter that defines `role`."""
 
     def role(self, site: Site) -> str:
-        with closing(self._channel(site)) as channel:
-            return "leader" if channel.call("status", Arguments()) else "follower"
+        """Send `status`. A server without clients may speak another protocol, so its failure means no role."""
+        try:
+            with closing(self._channel(site)) as channel:
+                return "leader" if channel.call("status", Arguments()) else "follower"
+        except (OSError, Refused, Unknown):
+            if group_of(self, site).clients or not site.has_optional_status:
+                raise
+            return ""
 
 
 def send_admin_request(database: Adapter, site: Site, request: str) -> None:

@@ -39,6 +39,7 @@ RUNS = {
     "guards_keys": "partitions",
     "has_assertion_files": "machine-2",
     "has_faithful_machine": "machine-2",
+    "has_faithful_startup": "locking",
     "has_faults_of_services": "service-partition",
     "has_large_ids": "app-4",
     "has_slow_transactions": "transactions",

@@ -63,6 +63,7 @@ RUNS = {
     ),
     "unbounded": test("late:system", 10, clients=1, operations=3),
     "late-start": test("late:starting", 10, clients=1, operations=10),
+    "locking": test("locking:system", 10, clients=1, **ONE_SECOND),
     "udp": test("servers:plain", 6, options={"behavior": "udp"}),
     "queue": test("servers:plain", 8, workload="queue"),
     "set": test("servers:plain", 4, workload="g_set", servers=2, clients=3),
