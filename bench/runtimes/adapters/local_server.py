@@ -12,6 +12,7 @@ from splitbrain.systems.database import Adapter, Site
 
 from ..assertions.files import AssertionFiles, Deliver, has_loaded_voidstar
 from ..processes.server_processes import ServerProcesses
+from ..processes.shims import nobody_home
 from ..processes.shims.clock import ClockShim
 from ..processes.shims.disk import DiskShim
 from ..processes.shims.interceptor import Interceptor
@@ -60,7 +61,10 @@ class LocalServer(Server):
 
     def start_processes(self) -> None:
         prefix = (*(self.interceptor.prefix if self.interceptor else ()), *self._prefix)
-        prefix += user_prefix(self.database, self.site)
+        as_user = user_prefix(self.database, self.site)
+        if as_user and os.geteuid() == 0:
+            prefix += nobody_home.PREFIX
+        prefix += as_user
         self.commands = commands_of(self.database, self.site)
         shims = [shim.environment() for shim in (self.clock, self.disk) if shim is not None]
         environment = together(environment_of(self.database, self.site), *shims)  # Joins LD_PRELOAD lists.
