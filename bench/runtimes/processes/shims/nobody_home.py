@@ -29,8 +29,8 @@ def main(*command: str) -> None:
         copy.flush()
         libc = ctypes.CDLL(None, use_errno=True)
         if libc.mount(os.fsencode(copy.name), b"/etc/passwd", None, ctypes.c_ulong(_MS_BIND), None) < 0:
-            reason = os.strerror(ctypes.get_errno())
-            sys.exit(f"the user `nobody` cannot be given a home: {reason}: run Splitbrain as an ordinary user")
+            # A container may allow namespaces but no mounts. Most servers need no home, so start it anyway.
+            sys.stderr.write(f"splitbrain: `nobody` keeps its usual home: {os.strerror(ctypes.get_errno())}\n")
     for ignored in (signal.SIGPIPE, signal.SIGXFSZ):  # Python ignores these, and the command would inherit that.
         signal.signal(ignored, signal.SIG_DFL)
     os.execvp(command[0], command)
