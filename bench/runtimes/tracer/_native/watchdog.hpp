@@ -69,8 +69,11 @@ inline std::string kernel_call(const Thread& thread) {
     return names.count(number) ? names.at(number) : std::to_string(number);
 }
 
-inline void preempt(Thread& thread, const std::string& reason) {
-    thread.node().warnings.insert(reason + ", and was interrupted by force, so this run cannot be reproduced exactly");
+inline void warn_of_preemption(Node& node, const std::string& reason) {
+    node.warnings.insert(reason + ", and was interrupted by force, so this run cannot be reproduced exactly");
+}
+
+inline void preempt(Thread& thread) {
     thread.is_preempted = thread.node().was_preempted = has_preempted_any_node = true;
     ptrace(PTRACE_INTERRUPT, thread.id, 0, 0);
 }
@@ -112,9 +115,12 @@ inline int wait_for_stop(Thread& thread, WatchdogState& watchdog) {
             ptrace(PTRACE_INTERRUPT, thread.id, 0, 0);
             continue;
         }
-        std::string seconds = std::to_string(std::max(cpu_limit, first_preemption_limit) / second);
-        preempt(thread, state == 'S' ? "blocked in system call " + kernel_call(thread) + ", which is not simulated"
-                                     : "computed for " + seconds + " s without a system call");
+        Node& node = thread.node();
+        if (state == 'S')
+            warn_of_preemption(node, "blocked in system call " + kernel_call(thread) + ", which is not simulated");
+        else if (!node.was_preempted)
+            warn_of_preemption(node, "computed for " + std::to_string(cpu_limit / second) + " s without a system call");
+        preempt(thread);
         has_fired = true;
         shared_page->now += limit + watchdog_period;
     }
