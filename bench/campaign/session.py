@@ -365,9 +365,11 @@ class CampaignSession:
     def _save_passing_examples(self, executor: Executor) -> None:
         """Rerun the passing examples to save them. If the system is not deterministic, they may fail, which counts."""
         jobs = {job.number: job for job in self._saver.passing_jobs(self._jobs)}
+        finished: set[int] = set()
 
         def on_result(row: ResultRow) -> None:
             job = jobs[row.number]
+            finished.add(row.number)
             self._early.discard(row)
             if row.passed:
                 move_example(row, Path(str(job.directory)))
@@ -378,8 +380,12 @@ class CampaignSession:
             elif row.directory:
                 rmtree(row.directory, ignore_errors=True)
 
+        def progress() -> str:
+            step = "rerunning passing examples to save them"
+            return terminal.step_progress(step, len(finished), len(jobs), self.seconds, self._seconds_left())
+
         def poll() -> bool:
-            self._poll(self._progress)
+            self._poll(progress)
             return True
 
         run_jobs(jobs.values(), executor, on_result, poll)

@@ -60,7 +60,7 @@ def progress(tally: Tally, done: int, size: int | None, seconds: float, left: fl
     remaining = "" if left is None else f"; {rounded_duration(left)} left"
     if not done:
         return f"{tally.count:,}{total} runs finished{_clock(seconds, left)}"
-    speed = f"{rate:.{0 if rate >= 10 else 1}f} per second"
+    speed = f"{rate:.{0 if rate >= 10 else 1}f} per second" if rate >= 1 else f"{rounded_duration(1 / rate)} each"
     return f"{tally.count:,}{total} runs, {speed}{remaining}; {format_verdict_counts(tally)}"
 
 
