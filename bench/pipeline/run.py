@@ -167,7 +167,8 @@ def store(result: RunResult, directory: Path) -> RunResult:
             stored_test = with_inputs(_stored_test(prepared), result.files_read)
             checked = CheckedRun(result.record, result.history, result.verdicts)
             checkers = prepared.workload.checkers
-            path, record = write_finished(directory, stored_test, result.plan, checked, checkers, result.logs)
+            cost = result.cpu_seconds if prepared.kind.is_expensive else 0.0
+            path, record = write_finished(directory, stored_test, result.plan, checked, checkers, result.logs, cost)
     except RunDirectoryError as error:
         return replace_data(result, directory=None, unwritten=(*result.unwritten, str(error)))
     return replace_data(

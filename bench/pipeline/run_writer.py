@@ -71,6 +71,7 @@ def write_finished(
     run: CheckedRun,
     checkers: Sequence[Checker],
     logs: Mapping[str, Sequence[str]],
+    cpu_seconds: float,
 ) -> tuple[Path, RunRecord]:
     """Write a finished run, without its events. Return the directory used and the stored record."""
     record, history, verdicts = run.record, run.history, run.verdicts
@@ -82,6 +83,8 @@ def write_finished(
     run_dir.write_json(RESULTS, asdict(results_of(record, history, verdicts)) | {"verdicts": verdicts, "beyond": None})
     run_dir.write(REPORT, report_of(stored_test.test, CheckedRun(record, history, verdicts), checkers))
     run_dir.write_logs(logs)
+    if cpu_seconds:
+        run_dir.write_json(COST, Cost(round(cpu_seconds, 2)))
     return run_dir.path, record
 
 

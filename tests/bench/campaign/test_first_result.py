@@ -17,7 +17,7 @@ from splitbrain.bench.campaign.session import CampaignSession
 from splitbrain.bench.pipeline.run import store
 from splitbrain.bench.search.coverage_table import CoverageTable
 from splitbrain.bench.search.crash_points.planning import first_aim, short_run_of, with_crash_point_plan
-from splitbrain.bench.storage.run_directory import read_record
+from splitbrain.bench.storage.run_directory import read_cost, read_record
 
 pytestmark = [needs_tracer, pytest.mark.usefixtures("in_tmp_path")]
 
@@ -145,6 +145,7 @@ def test_a_failure_that_is_stored_without_a_rerun_has_the_same_logs():
     assert stored.found_by
     logs = [(result.directory / "nodes/n1.log").read_text() for result in (direct, stored)]
     assert logs[0] == logs[1] != ""
+    assert read_cost(stored.directory) > 0
 
 
 @pytest.mark.slow
