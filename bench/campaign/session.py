@@ -191,8 +191,11 @@ class CampaignSession:
     def _planned(self, job: Job) -> Job:
         if job.number in self._postponed:
             return self._with_time_limit(job)
-        self._jobs[job.number] = self._search.planned(job)
-        return self._jobs[job.number]
+        job = self._search.planned(job)
+        if self._campaign_run.metadata.known:  # A pattern may quote log lines, which differ in a short run.
+            job = replace(job, short_test=UNSET)
+        self._jobs[job.number] = job
+        return job
 
     def _with_time_limit(self, localization: Job) -> Job:
         left = self._seconds_left()
@@ -290,7 +293,7 @@ class CampaignSession:
             return
         self._search.on_result(row)
         job = self._jobs[row.number]
-        localizes = self._saver.has_optional_reruns(job) or self._campaign_run.tracks_crash_points(row)
+        localizes = self._saver.has_optional_reruns(job) or self._campaign_run.needs_localization(row)
         if localizes and self._postponed.postpone(job, row):
             self._early.discard(row)
         else:

@@ -31,8 +31,14 @@ class CampaignRun:
         """Return whether the signature key belongs to an unresolved group from an earlier campaign run."""
         return any(key in tracker.keys and tracker.tracked.status != "gone" for tracker in self.trackers)
 
-    def tracks_crash_points(self, row: ResultRow) -> bool:
-        """Whether an earlier group of the row's test has a crash point, and so recognizes only a localized failure."""
+    def needs_localization(self, row: ResultRow) -> bool:
+        """Whether a failure's localization can change the campaign's result.
+
+        A known failure may hide others, which only its reruns show. An earlier group with a crash point recognizes only
+        a localized failure.
+        """
+        if self.metadata.known:
+            return True
         index = row.number % len(self.plan.tests)
         groups = (tracker.tracked for tracker in self.trackers if index in tracker.test_indices)
         return any(example.crash_points for group in groups for example in group.examples)
