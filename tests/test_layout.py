@@ -30,7 +30,16 @@ ORDERS = {
         *("slow_run", "run_writer", "execution", "traced_rerun", "run_result", "run_settings", "replay_check"),
         *("run_analysis", "run"),
     ),
-    "bench.campaign": ("execution", "grouping", "tracking", "output", "seed_series", "session", "orchestration"),
+    "bench.campaign": (
+        "execution",
+        "grouping",
+        "tracking",
+        "output",
+        "screen",
+        "seed_series",
+        "session",
+        "orchestration",
+    ),
     "bench.runtimes": (
         *("arch", "actions", "activity", "file_limit", "file_usage", "permission_hints", "nested_loop", "runtime"),
         *("provenance", "capabilities", "kind", "bundle", "assertions", "crashes", "base"),

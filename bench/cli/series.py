@@ -16,6 +16,7 @@ from typing import Final
 from msgspec import UNSET
 from msgspec.structs import replace
 
+from splitbrain.checkers.anomaly_names import anomaly_name
 from splitbrain.errors import ContractError
 from splitbrain.reports.formatting.labels import verdict_label
 from splitbrain.reports.model.failure import CONTROL_PENDING_WARNING
@@ -111,7 +112,7 @@ class Series:
             # Reruns will look for the cause, unless the failure goes straight to the shrinker.
             will_rerun = localizes and is_certain(row) and row.can_be_localized
             is_brief = is_certain(row) and not self._verbose
-            notice = failure_notice(row.seed_label, row.found_by) if is_brief else early_sentence(row)
+            notice = failure_notice(row.seed_label, [anomaly_name(row.name)]) if is_brief else early_sentence(row)
             announce(notice)
             if will_rerun:
                 announce(RERUN_NOTICE)

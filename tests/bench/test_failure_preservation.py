@@ -32,6 +32,7 @@ TEST = [STORE, "--world", "simulated", "--seed", "1"]
 SEARCH = ["run", *TEST, "--until-failure", "--seeds", "8", "--shrink"]
 CAMPAIGN = ["campaign", *TEST, "--seeds", "6", "--keep", "1", "--shrink"]
 COMMANDS = {"run": ["run", *TEST, "--shrink"], "search": SEARCH, "campaign": CAMPAIGN}
+LOCALIZE_ONLY = ["--shrink-time", "1ms"]
 FAILURES = ("lost write", "value nobody wrote", "crash")
 RISKY = {"idle", "large"}
 ACCIDENTS = [
@@ -155,7 +156,7 @@ def test_the_failure_is_printed_and_stored_before_its_first_rerun(monkeypatch, c
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("arguments", [SEARCH[:-1], CAMPAIGN[:-1]], ids=["search", "campaign"])
+@pytest.mark.parametrize("arguments", [SEARCH, CAMPAIGN], ids=["search", "campaign"])
 @pytest.mark.parametrize(
     ("needs", "code", "words"),
     [
@@ -170,7 +171,7 @@ def test_a_failure_is_inconclusive_only_if_skipped_time_may_explain_it(
     arguments, needs, code, words, monkeypatch, capsys
 ):
     MadeUpRuns(monkeypatch, lambda had: "lost write" if needs <= had else "valid")
-    assert command(arguments) == code
+    assert command([*arguments, *LOCALIZE_ONLY]) == code
     assert words in capsys.readouterr().out
 
 
@@ -210,12 +211,12 @@ def test_a_known_failure_hides_no_failure_of_its_reruns(monkeypatch, capsys):
 @pytest.mark.slow
 def test_an_unconfirmed_failure_hides_no_failure_of_its_rerun(monkeypatch, capsys):
     def server(had):
-        if len(made.runs) < 3:  # The campaign's only test, and its two control runs.
+        if len(made.runs) < 4:  # The short run, the campaign's only test, and its two control runs.
             return "lost write" if "idle" in had else "valid"
         return "crash" if SITES[1] in had else "valid"
 
     made = MadeUpRuns(monkeypatch, server)
-    assert command(["campaign", *TEST, "--seeds", "1"]) == 1
+    assert command(["campaign", *TEST, "--seeds", "1", "--shrink", *LOCALIZE_ONLY]) == 1
     printed = capsys.readouterr().out
     assert "fails only with skipped time" in printed
     saved_run = re.search(rf"before {SITES[1]}\n  splitbrain show (\S+)", printed)[1]

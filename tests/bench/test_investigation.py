@@ -127,15 +127,15 @@ def test_the_command_does_not_name_the_directory_of_a_killed_shrink(monkeypatch,
 def test_localization_stops_at_its_time_limit_and_keeps_the_failure(monkeypatch):
     def search(folder):
         runs = fake_runs(monkeypatch, needs=SITES[:2])
-        assert command(["run", *TEST, "--until-failure", "--faults=kill", "--runs-dir", folder]) == 1
+        assert command(["run", *TEST, "--until-failure", "--faults=kill", "--shrink", "--runs-dir", folder]) == 1
         return len(runs), " ".join(read_record(Path(folder, "latest")).warnings)
 
     whole, no_warning = search("whole")
     monkeypatch.setattr(search_run, "LOCALIZATION_SECONDS", 2)
     limited, warning = search("limited")
     assert limited < whole
-    assert "2 CPU seconds" in warning
-    assert "CPU seconds" not in no_warning
+    assert "ran out of time" in warning
+    assert "ran out of time" not in no_warning
 
 
 def test_the_limit_ends_a_run_in_its_middle(monkeypatch):

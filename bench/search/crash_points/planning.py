@@ -24,6 +24,7 @@ from splitbrain.nemesis.search_tuning import (
 from splitbrain.nemesis.selection import allowed, is_swarm, parse
 from splitbrain.systems import large_values
 from splitbrain.systems.random_streams import stream
+from splitbrain.systems.traits import has_verified_declaration
 
 from ...definition import catalogue
 from ...definition.test import Test
@@ -103,7 +104,9 @@ def short_run_of(test: Test) -> Test | None:
 
     It precedes a search. Many mistakes in a declaration show only when a server must rejoin its cluster.
     """
-    if not (may_choose_faults(test) and test.rules.rotates_search) or test.upgrade or resolve(test)[0].lab:
+    if not (may_choose_faults(test) and test.rules.rotates_search) or test.upgrade:
+        return None
+    if has_verified_declaration(resolve(test)[0]):
         return None
     fault_types = _fault_types(test)
     for move in SHORT_RUN_MOVES:

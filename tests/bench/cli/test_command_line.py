@@ -189,7 +189,7 @@ def test_interrupted_run_exits_2_and_its_history_can_be_checked(cli: Command) ->
         assert process.stderr is not None
         assert process.stdout is not None
         assert process.stderr.readline() == "running primary_backup, seed 1\n"
-        next(line for line in process.stderr if re.search(r"\d\d operations, running the workload, ", line))
+        next(line for line in process.stderr if re.search(r"running the workload, .*\d\d operations", line))
         process.send_signal(signal.SIGINT)
         out = process.stdout.read()
         err = process.stderr.read()

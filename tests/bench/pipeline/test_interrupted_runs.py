@@ -97,7 +97,7 @@ def test_a_signal_ends_a_run_as_ctrl_c_does(number: signal.Signals, background: 
 
     with start(LONG, before) as process:
         assert process.stderr is not None
-        next(line for line in process.stderr if "operations, running the workload" in line)
+        next(line for line in process.stderr if "running the workload" in line and " operations" in line)
         process.send_signal(number)
         out, _ = process.communicate()
     assert process.returncode == 2
@@ -119,7 +119,7 @@ def test_a_duplicate_sigint_counts_as_one_ctrl_c(world: str) -> None:
 
     with start([*LONG, "--world", world], before) as process:
         assert process.stderr is not None
-        next(line for line in process.stderr if "operations, running the workload" in line)
+        next(line for line in process.stderr if "running the workload" in line and " operations" in line)
         process.send_signal(signal.SIGINT)
         time.sleep(0.05)
         process.send_signal(signal.SIGINT)

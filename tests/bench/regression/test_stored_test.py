@@ -45,7 +45,9 @@ def assess(monkeypatch):
     monkeypatch.setattr(variations, "PYTHON_COUNTS", Counts(shrunk=2, unshrunk=2, dense=0))
 
     def assess(failure_in, guarded=GUARDED):
-        monkeypatch.setattr(stored_test, "run", lambda test: result_of(test, READ, **failing(failure_in(test))))
+        monkeypatch.setattr(
+            stored_test, "run", lambda test, progress: result_of(test, READ, **failing(failure_in(test)))
+        )
         return run_stored(SHRUNK, guarded, run_first=lambda test: result_of(test, READ))
 
     return assess

@@ -89,7 +89,7 @@ def test_costly_churn_loses_steps_even_if_that_needs_another_seed() -> None:
     needed = Scene(writes=1, packets=2)
     plan = Plan([], Outline("30s"), walk=[*[Scene(writes=3)] * 6, needed])
     trials = trials_of(Test("raft", plan=plan, seed=100), lambda test: test.seed == 2 and needed in test.plan.walk)
-    reduce_walk, *_ = ordered_passes(seeds=0)
+    _, reduce_walk, *_ = ordered_passes(seeds=0)
     reduce_walk(trials)
     assert trials.smallest.plan.walk == (needed,)
 

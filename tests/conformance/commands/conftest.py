@@ -76,7 +76,8 @@ def _search_early(trigger, monkeypatch):
     monkeypatch.setattr(search_tuning, "NODE_CHURN_EVERY", 1)
     monkeypatch.setattr(search_tuning, "DENSE_EVERY", 1)
     churn = Variant("walk", servers=5)
-    of_stores = (Variant("aimed", large_values=trigger == "value"), RANDOM, churn)
+    of_stores = (Variant("aimed", large_values=trigger == "value"), Variant("narrow", servers=5), RANDOM)
     of_nodes = (Variant("drawn", servers=5), churn)
-    monkeypatch.setattr(rotation, "STORES", replace(rotation.STORES, first=of_stores))
+    for name in ("STORES", "STORES_WITHOUT_FAILOVER"):
+        monkeypatch.setattr(rotation, name, replace(getattr(rotation, name), first=of_stores))
     monkeypatch.setattr(rotation, "NODES", replace(rotation.NODES, opening=(), first=of_nodes))

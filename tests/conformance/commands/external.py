@@ -38,7 +38,7 @@ class SigningClient:
 
 
 def declare(program, trigger, reaction, *, expiry=None, client=CLIENT, **arguments):
-    is_cluster = trigger in ("keys", "servers")  # Only quorum churn changes these sizes.
+    is_cluster = trigger in ("keys", "servers")  # Only walks change these sizes.
     return store(
         f"{program} {{address}} {{first}} {{count}} {trigger} {reaction}",
         name="files",

@@ -267,7 +267,7 @@ def test_readiness_timeout_reports_the_listening_address(tmp_path: Path) -> None
         r"It listens at 127.0.0.1:7000; its address is \1. It has written nothing",
         str(error.value),
     )
-    assert re.fullmatch(r"n1: Connection refused: 127[\d.]+:7000", said[-1])
+    assert re.fullmatch(r"waiting for 1 of 1 server, \d s left; n1: Connection refused: 127[\d.]+:7000", said[-1])
 
 
 @pytest.mark.slow
