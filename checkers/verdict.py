@@ -77,6 +77,14 @@ class StuckPoint:
         return cast(Sequence[int], vars(self)["_order"])
 
 
+@dataclass(frozen=True)
+class VanishedWrite:
+    """The indexes of a write that was never acknowledged, and of a read that returned it before it vanished."""
+
+    write: int
+    read: int
+
+
 @dataclass(frozen=True, repr=False)
 class Evidence:
     """A counterexample: non-linearizable operations on one key, derived from the history by sound relaxations only.
@@ -93,6 +101,7 @@ class Evidence:
         answers: The culprit's allowed results, given all other valid results. Empty if not verified.
         example_response: One allowed result of an update, if there are too many for `answers`.
         formerly: The anomaly's less specific name in earlier releases, or "".
+        vanished: For the read of a vanished write, that write and that read. The culprit is the later operation.
         stuck: Where the search got stuck, if no short proof was found.
         is_proof: False if `operations` only illustrate the violation, and the verdict depends on the full history.
         line: The line of the culprit's response in a history file, if known.
@@ -118,6 +127,7 @@ class Evidence:
     is_proof: bool = True
     line: int | None = field(default=None, compare=False)
     example_response: str = ""
+    vanished: VanishedWrite | None = None
 
     def __repr__(self) -> str:
         indexes = ", ".join(str(operation.index) for operation in self.operations[:MAX_REPR_OPERATIONS])

@@ -97,6 +97,7 @@ class _Linearizable(Struct, frozen=True):
             from .counterexample.allowed_responses import with_responses_at_ties
             from .counterexample.confirm import violation_position
             from .counterexample.other_keys import with_other_keys
+            from .counterexample.vanished_writes import with_vanished_write
             from .counterexample.witnessed_losses import with_loss_first
 
             verdicts = _without_uncertain_violations(stage, unsettled)
@@ -108,8 +109,9 @@ class _Linearizable(Struct, frozen=True):
             )
             # Rename the anomaly if a value that was never written to its key belongs to another key.
             evidence = [with_other_keys(each, history) for each in evidence[:MAX_COUNTEREXAMPLES]]
+            clock = Deadline(budget).share(MIN_EXPLAIN_SECONDS)
+            evidence = [with_vanished_write(self.model, history, each, clock) for each in evidence]
             if history.coarse:
-                clock = Deadline(budget).share(MIN_EXPLAIN_SECONDS)
                 evidence = [with_responses_at_ties(self.model, recorded, each, clock) for each in evidence]
             yield replace(verdict, reason=_summary(verdicts, evidence)[1], evidence=tuple(evidence))
 

@@ -14,6 +14,8 @@ STALE: Final = "stale read"
 UNDECIDED: Final = "stale read or lost write"
 MAYBE_STALE: Final = (STALE, UNDECIDED)
 """These two names are one failure, because only a lucky later read separates them."""
+VANISHED: Final = "read of a vanished write"
+"""Replaces LOST or UNDECIDED if no missed write was acknowledged (linearizability/counterexample/vanished_writes.py)."""
 
 Predicate = Callable[[Operation], bool]
 

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from splitbrain.checkers.verdict import VanishedWrite
 from splitbrain.histories.operation import Operation, Value
 
 from ..formatting.implied_values import installs, observed_value, refused
@@ -43,6 +44,7 @@ class AnomalyContext:
     """The failed register writes, each of which would explain the culprit's response if it took effect."""
     elsewhere: Operation | None = None
     """The write of the culprit's value to another key."""
+    vanished: VanishedWrite | None = None
 
     @property
     def expected(self) -> str:

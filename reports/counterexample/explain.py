@@ -4,7 +4,8 @@
       c0  write 2  ok  0.300–0.400 s
     > c1  read     1   0.500–0.600 s
 
-`>` marks the *culprit*, the operation whose response is reported as wrong. The headline has one of three sources:
+`>` marks the *culprit*, the operation whose response is reported as wrong, or else the read of a vanished write.
+The headline has one of three sources:
 
 - Usually messages.py chooses it, and verifies it against the *scope*: the history's relevant operations on the key.
 - A transaction checker supplies its own, in `evidence.sentences`.
@@ -288,6 +289,7 @@ def _explanation(
         refusals=failed_writes,
         elsewhere=other_key_write,
         example_response=evidence.example_response,
+        vanished=evidence.vanished,
     )
     explanation = Explanation(
         anomaly=evidence.anomaly,
@@ -370,7 +372,7 @@ def _row(
         ),
         time=clock.between(operation.invoked, operation.completed),
         remark="; ".join(remarks),
-        culprit=operation.index == evidence.culprit,
+        culprit=operation.index == (evidence.vanished.read if evidence.vanished else evidence.culprit),
     )
 
 

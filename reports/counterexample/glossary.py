@@ -15,6 +15,10 @@ MEANINGS: Final[Mapping[str, str]] = {
     "stale read or lost write": (
         "A read missed an acknowledged write. No later operation shows whether the store still had it."
     ),
+    "read of a vanished write": (
+        "A read returned a write that was never acknowledged. A later operation missed that write, and it was not seen "
+        "again. Either the first read was a dirty read, or the write was committed and then missed."
+    ),
     "value nobody wrote": "An operation returned a value that was never written.",
     "value of another key": (
         "An operation returned a value that was never written to this key, but was written to one other key."

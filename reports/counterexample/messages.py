@@ -162,6 +162,16 @@ def _seen_replaced(case: AnomalyContext) -> Iterator[str]:
                     yield f"{_with_expected(case, reader)} (earlier: {earlier_reads}); {_only_one_writes(case, value)}"
 
 
+def _read_of_vanished_write(case: AnomalyContext) -> Iterator[str]:
+    if case.vanished is not None and case.culprit is not None:
+        by_index = {operation.index: operation for operation in case.operations}
+        write, read = by_index[case.vanished.write], by_index[case.vanished.read]
+        yield (
+            f"{_observation_text(case, read)} (never acknowledged: {_attributed(write, read)}); "
+            f"later {_observation_text(case, case.culprit)}"
+        )
+
+
 def _lost_append(case: AnomalyContext) -> Iterator[str]:
     """Describe a read that lacks an acknowledged append, although no put can have overwritten it."""
     appends = [o for o in _latest_first(case.operations) if o.f == "append" and o.outcome == "ok"]
@@ -310,6 +320,7 @@ FINDERS_BY_ANOMALY: Final[dict[str, tuple[Finder, ...]]] = {
     "two owners": (collection_messages.held_by_two,),
     "lost write": (_overwritten, _seen_replaced, _lost_append),
     "stale read or lost write": (_overwritten, _seen_replaced, _lost_append),
+    "read of a vanished write": (_read_of_vanished_write,),
     "two successful compare-and-sets of one value": (_swapped_twice,),
     "duplicate append": (_appended_twice,),
     "money appeared": (_another_total,),

@@ -311,6 +311,8 @@ class Trace(_Record, frozen=True, kw_only=True):
     """The time that is shown as 0."""
     failure: int | None = None
     """The id of the event at which the failure was observed."""
+    suspect_read: int | None = None
+    """The id of the completion of a read that returned a vanished write."""
     stall_start: int | None = None
     """In a liveness failure, the id of the event from which a client waited."""
     keys: tuple[str, ...] = ()
@@ -324,6 +326,11 @@ class Trace(_Record, frozen=True, kw_only=True):
     """Whether `replay --stop-at` applies to the run."""
     is_short: bool = False
     """Whether the windows were kept short, because a shrunk run was expected to explain the failure."""
+
+    @property
+    def marked(self) -> int | None:
+        """The id of the event that tables mark with `>`."""
+        return self.failure if self.suspect_read is None else self.suspect_read
 
     @property
     def key_events(self) -> list[Event]:

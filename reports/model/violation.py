@@ -7,6 +7,7 @@ from typing import Final, cast
 import msgspec
 
 from splitbrain.checkers.anomaly_names import anomaly_name
+from splitbrain.checkers.models.stale_or_lost import VANISHED
 from splitbrain.checkers.verdict import Evidence, Verdict
 from splitbrain.compat import stored_text
 from splitbrain.histories.history import History
@@ -81,7 +82,14 @@ class Violation(msgspec.Struct, frozen=True, kw_only=True):
     def mismatch(self) -> str:
         """For example `expected 1, got null`. It is "" if the allowed results are unknown, or are only booleans."""
         has_values = set(self.allowed) - {"true", "false"}
-        return f"expected {either(self.allowed)}, got {self.response}" if has_values else ""
+        if not has_values or self.suspect_read is not None:
+            return ""
+        return f"expected {either(self.allowed)}, got {self.response}"
+
+    @property
+    def suspect_read(self) -> int | None:
+        """The index of a read that returned a vanished write. Reports mark it instead of the culprit."""
+        return self.contradicts if self.kind == VANISHED else None
 
     @property
     def expected(self) -> str:
@@ -201,6 +209,8 @@ def _value_after(operation: Operation) -> str | None:
 
 def _contradicted_index(evidence: Evidence, culprit: Operation | None) -> int | None:
     """Find the operation that the culprit contradicts: preferably the last earlier one with an allowed value."""
+    if evidence.vanished is not None:
+        return evidence.vanished.read
     # `context` operations only explain the counterexample, and `optional` ones may never have taken effect.
     unneeded = {evidence.culprit, *evidence.context, *evidence.optional}
     candidates = [op for op in evidence.operations if op.index not in unneeded and op.return_ is not None]

@@ -37,6 +37,8 @@ class Focus:
     culprit: Operation | None = None
     conflicting: tuple[Operation, ...] = ()
     """The operation that the culprit contradicts, and the write whose value it returned."""
+    suspect_read: int | None = None
+    """The index of a read that returned a vanished write."""
     expected_writes: tuple[Operation, ...] = ()
     """The writes of the values that the culprit should have observed."""
     others: tuple[Operation, ...] = ()
@@ -60,7 +62,8 @@ def focus_of(run: CheckedRun) -> Focus:
     """Return the focus of a run, which must have failed."""
     blocking = frozenset(effect.unit for effect in run.record.effects if effect.count and effect.family in WITHHOLDING)
     first_violation = min((finding.time for finding in run.record.findings), default=None)
-    return replace(_of_failure(run), first_violation=first_violation, blocking_faults=blocking)
+    read = run.violation.suspect_read if run.violation else None
+    return replace(_of_failure(run), suspect_read=read, first_violation=first_violation, blocking_faults=blocking)
 
 
 def expected_writes(run: CheckedRun) -> tuple[Operation, ...]:

@@ -83,9 +83,11 @@ def with_key_events(index: Index, focus: Focus, shard_paths: Collection[tuple[st
     select_faults(selection, involved)
 
     trace = with_key_reasons(index.trace, selection.reasons)
+    suspect_read = None if focus.suspect_read is None else index.completions.get(focus.suspect_read)
     return replace(
         trace,
         failure=selection.failure.id,
+        suspect_read=None if suspect_read is None else suspect_read.id,
         stall_start=None if stall_start is None else stall_start.id,
         keys=focus.keys,
         conclusions=Conclusions(look_at=_look_at(selection)),

@@ -179,7 +179,7 @@ class _Printer:
         note = " ".join(filter(None, (cells.payload, cells.note, self._repetitions.get(event.id))))
         code = cells.code if self._is_compact else ""
         cells = replace(cells, fields=fields, required_fields=len(fields), payload="", note=note, effects=(), code=code)
-        return TableRow(time=event.time, cells=cells, is_failure=event.id == self._trace.failure)
+        return TableRow(time=event.time, cells=cells, is_failure=event.id == self._trace.marked)
 
     def _details(self, event: Event) -> Iterator[Line]:
         if event.message is not None and len(event.message.data) > MAX_PAYLOAD_CHARS:  # The row has only its start.

@@ -36,7 +36,7 @@ def summarize_trace(trace: Trace, types: Mapping[str, str] = NODE_EVENTS, max_ev
     detailed = _best(listed, max_events, conclusions.look_at)
     by_id = {event.id: event for event in detailed}
     look_at = tuple(id for id in conclusions.look_at if id in by_id)  # The events whose code to read first.
-    steps = _best(key_events, MAX_STEPS, (trace.failure, conclusions.point_of_no_return, *repeated))
+    steps = _best(key_events, MAX_STEPS, (trace.failure, trace.marked, conclusions.point_of_no_return, *repeated))
     context = RowContext.of(trace)
     return stored.TraceSummary(
         sentences=tuple(_step(trace, context, event, repeated.get(event.id)) for event in steps),
@@ -77,7 +77,7 @@ def _step(trace: Trace, context: RowContext, event: Event, repeats: int | None) 
         repeats=repeats,
         row=row,
         rank=rank_of(event),
-        is_failure=event.id == trace.failure,
+        is_failure=event.id == trace.marked,
     )
 
 

@@ -44,7 +44,7 @@ def table_rows(trace: Trace, context: RowContext) -> tuple[TableRow, ...]:
             time=group[0].time,
             cells=_merged(group, [cells[event.id] for event in group]),
             kind=group[0].kind,
-            is_failure=group[0].id == trace.failure,
+            is_failure=group[0].id == trace.marked,
             is_minor=group in minor,
         )
         for group in sorted(main + minor, key=lambda group: group[0].id)
@@ -119,7 +119,9 @@ def _is_notable(event: Event, context: RowContext) -> bool:
 
 
 def _rank(group: Group, trace: Trace) -> int:
-    return ESSENTIAL if group[0].id == trace.failure else min(event.key.rank for event in group if event.key)
+    if group[0].id in (trace.failure, trace.marked):
+        return ESSENTIAL
+    return min(event.key.rank for event in group if event.key)
 
 
 def _merged(group: Group, rows: Sequence[Cells]) -> Cells:

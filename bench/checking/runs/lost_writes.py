@@ -25,7 +25,7 @@ from splitbrain.checkers.data_types.final_reads import split_by_key
 from splitbrain.checkers.linearizability.counterexample.witnessed_losses import evidence_of_loss
 from splitbrain.checkers.linearizability.remaining_budget import Deadline
 from splitbrain.checkers.models.model import Model
-from splitbrain.checkers.models.stale_or_lost import LOST, MAYBE_STALE
+from splitbrain.checkers.models.stale_or_lost import LOST, MAYBE_STALE, VANISHED
 from splitbrain.checkers.models.values import on_key
 from splitbrain.checkers.verdict import Evidence, Verdict
 from splitbrain.histories.history import History
@@ -226,13 +226,21 @@ def _is_any_observed(values: Sequence[Value], operations: Iterable[Operation]) -
 
 def _reclassified(verdict: Verdict, rename: Callable[[Evidence], Evidence]) -> Verdict:
     """Reclassify the counterexamples and update the reason. A lost write is listed before a stale read."""
-    evidence = [*map(rename, verdict.evidence)]
+    evidence = [_renamed(each, rename) for each in verdict.evidence]
     if not evidence:
         return verdict
-    if evidence[0].anomaly in MAYBE_STALE:
-        evidence.sort(key=lambda item: item.anomaly != LOST)
+    if evidence[0].anomaly in (*MAYBE_STALE, VANISHED):
+        evidence.sort(key=lambda item: (item.anomaly != LOST, item.formerly != LOST))
     old, new = (f"{anomaly_name(item.anomaly)}{on_key(item.key)}" for item in (verdict.evidence[0], evidence[0]))
     return replace(verdict, evidence=tuple(evidence), reason=verdict.reason.replace(old, new, 1))
+
+
+def _renamed(evidence: Evidence, rename: Callable[[Evidence], Evidence]) -> Evidence:
+    """The read of a vanished write only changes its former name, unless it gives way to another counterexample."""
+    if evidence.vanished is None:
+        return rename(evidence)
+    renamed = rename(replace(evidence, anomaly=evidence.formerly, formerly="", vanished=None))
+    return replace(evidence, formerly=renamed.anomaly) if renamed.operations == evidence.operations else renamed
 
 
 def _with_verdicts(stage: Verdicts, verdicts: Iterable[Verdict]) -> Verdicts:

@@ -78,6 +78,7 @@ class TraceBuilder:
         window = self._context.window
         violation = self._observed.run.violation
         failure = self._ids.get(observed.failure_ref) if observed.failure_ref else None
+        suspect_read = observed.contradicted if violation and violation.suspect_read is not None else None
         causes = dict(self._causes())
         nearby = set() if failure is None else self._nearby(failure, causes)
         receipts = {cause: (id,) for id, cause in causes.items()}
@@ -100,6 +101,7 @@ class TraceBuilder:
             total=len(observed.timeline),
             origin=observed.run.record.started_at,
             failure=failure,
+            suspect_read=None if suspect_read is None else self._ids.get(refs.outcome(suspect_read)),
             keys=(violation.key,) if violation and violation.key else (),
             windows=(Window(window[0], window[-1]),) if window else (),
             conclusions=conclusions_of(observed, self._ids, self._highlights.fields, self._highlights.undone),
