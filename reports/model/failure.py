@@ -16,7 +16,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final, Literal, Protocol
 
-from splitbrain.checkers.models.stale_or_lost import LOST, STALE, UNDECIDED
+from splitbrain.checkers.models.stale_or_lost import LOST, STALE, UNDECIDED, VANISHED
 from splitbrain.checkers.verdict import Evidence, Validity, Verdict
 from splitbrain.compat import stored_text
 from splitbrain.histories.history import History
@@ -32,7 +32,7 @@ from .suspects import named_operations
 FailureKind = Literal["answer", "crash", "invariant", "check", "liveness"]
 FailureSource = Verdict | Crash | Finding | Liveness
 
-MISSED_WRITES: Final = (LOST, STALE, UNDECIDED)  # UNDECIDED is "stale read or lost write".
+MISSED_WRITES: Final = (LOST, STALE, UNDECIDED, VANISHED)  # UNDECIDED is "stale read or lost write".
 """The names for a read that misses a write. Later reads decide between them."""
 MAX_TERM_WORDS: Final = 3
 """An anomaly of up to this many words is included in the failure's name, as in `set: lost`."""

@@ -15,7 +15,7 @@ from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 
-from splitbrain.checkers.models.stale_or_lost import LOST, MAYBE_STALE, STALE, UNDECIDED
+from splitbrain.checkers.models.stale_or_lost import LOST, MAYBE_STALE, STALE, UNDECIDED, VANISHED
 from splitbrain.compat import stored_text
 from splitbrain.compat.former_causes import former_causes
 from splitbrain.reports.formatting.labels import group_name
@@ -57,8 +57,13 @@ class FailureSignature:
     def keys(self) -> set[Hashable]:
         """The key, the key in earlier releases, and the texts by which a history without origins may know this."""
         texts = () if self.crash_points else self.wordings
-        former_key = replace(self, origin=self.origin.formerly).key
+        former_key = replace(self, origin=self.former_origin).key
         return {self.key, former_key, *((self.system, self.bug, "text", text) for text in texts)}
+
+    @property
+    def former_origin(self) -> Origin:
+        """The origin in releases up to 0.12."""
+        return legacy.origin_of(self.formerly) if self.origin.reason == VANISHED else self.origin.formerly
 
     @property
     def wordings(self) -> list[str]:
@@ -101,6 +106,8 @@ def _missed_write_names(signature: FailureSignature, name: str) -> list[str]:
     UNDECIDED. Release 0.8 chose a name without such evidence, so a pattern for either name matches UNDECIDED.
     `MAYBE_STALE` is (STALE, UNDECIDED).
     """
+    if name == VANISHED:
+        name = signature.former_origin.reason
     # A lost write also matches the patterns for plain reads, whichever operation revealed it.
     operations = [signature.operation] if signature.operation and name != LOST else ["read", "get", signature.operation]
     anomalies = {STALE: MAYBE_STALE, UNDECIDED: (*MAYBE_STALE, LOST), LOST: (LOST,)}.get(name, ())
