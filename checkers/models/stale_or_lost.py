@@ -15,7 +15,7 @@ UNDECIDED: Final = "stale read or lost write"
 MAYBE_STALE: Final = (STALE, UNDECIDED)
 """These two names are one failure, because only a lucky later read separates them."""
 VANISHED: Final = "read of a vanished write"
-"""Replaces LOST or UNDECIDED if no missed write was acknowledged (linearizability/counterexample/vanished_writes.py)."""
+"""Replaces LOST or UNDECIDED if no missed write was acknowledged (see vanished_writes.py)."""
 
 Predicate = Callable[[Operation], bool]
 

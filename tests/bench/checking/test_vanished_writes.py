@@ -8,7 +8,9 @@ from random import Random
 import pytest
 from msgspec.structs import replace
 from samples.handmade import MS, Step, build, record
+from traces import traced_run
 
+from splitbrain import Fault, Request, Test
 from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.bench.campaign.grouping.signature import FailureSignature
 from splitbrain.bench.campaign.grouping.tally import Tally
@@ -153,6 +155,29 @@ def test_reports_mark_the_earlier_read_and_json_fields_describe_the_later_one():
         "INVALID  read of a vanished write on x: process 2 read x = 2 "
         "(never acknowledged: the write of 2 by process 1); later process 3 read x = 1"
     )
+
+
+@pytest.mark.slow
+def test_the_table_of_python_nodes_marks_the_read_at_the_deposed_primary(tmp_path):
+    requests = [
+        Request("write", "x", 1, 0, at="200ms"),
+        Request("read", "x", None, 1, at="220ms"),
+        Request("write", "x", 2, 0, at="410ms"),
+        Request("read", "x", None, 1, at="430ms"),
+        Request("read", "x", None, 2, at="1200ms"),
+    ]
+    options = {"bug": "reads-alone", "seed": 1, "clients": 3, "requests": requests, "fail_on": "linearizable"}
+    # One of these cuts the primary and the writer off from the other servers.
+    links = ("s1,c0 > s2,s3,vs", "s2,c0 > s1,s3,vs", "s3,c0 > s1,s2,vs")
+    schedules = ([Fault(family="partition", on=on, at="400ms", lasts="2s")] for on in links)
+    results = (
+        traced_run(Test("primary_backup", schedule=each, **options), tmp_path / each[0].on[:2]) for each in schedules
+    )
+    failed = next(result for result in results if result.found_by)
+    assert failure_of(failed).name == VANISHED
+    [marked] = [row for row in failed.record.story.main_rows if row.is_failure]
+    assert marked.cells.place == "c1"
+    assert failed.record.story.main_rows[-1].cells.place == "c2"
 
 
 def test_a_restart_of_the_only_server_changes_the_former_name():
