@@ -142,7 +142,23 @@ class WrittenValues:
 
     def undone_change(self) -> UndoneChange | None:
         """Return the directory change to report. There is none if the missed value was lost from a file's data."""
-        return self._lost_files[0].undone if self._lost_files else suspect_change(self._observed)
+        if self._lost_files:
+            return self._lost_files[0].undone
+        return suspect_change(self._observed) or next(self._undone_removals(), None)
+
+    def _undone_removals(self) -> Iterator[UndoneChange]:
+        """Yield the reader's lost removals since the missed write, if it had synced that write and lost no data.
+
+        The file that came back may hide the value, as an old log does that is replayed over a newer snapshot.
+        """
+        missed = self._missed
+        for kill in reversed(self._later_kills):
+            losses = [loss for loss in kill.losses if loss.server == self._reader]
+            if missed and missed.has_synced(self._reader, kill.start) and all(loss.undone for loss in losses):
+                for undone in filter(None, map(UndoneChanges(self._observed, kill).of, losses)):
+                    is_since_write = undone.call.time >= missed.write.invoked
+                    if undone.change.call == "remove" and undone.was_relied_on and is_since_write:
+                        yield undone
 
     @cached_property
     def _later_kills(self) -> list[InjectedFault]:

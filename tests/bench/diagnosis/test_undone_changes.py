@@ -76,6 +76,19 @@ def test_only_a_change_that_the_server_relied_on_is_named(calls, change, options
     assert str(change) in rows or not is_named
 
 
+@pytest.mark.parametrize(
+    ("removed_at", "lost_data", "is_named"),
+    [(152, (), True), (50, (), False), (152, ("other",), False)],
+    ids=["during the write", "before the write", "other data was lost too"],
+)
+def test_a_lost_removal_is_named_if_the_synced_value_survived(removed_at, lost_data, is_named):
+    calls = sorted([(150, "write", "new"), (151, "sync", "new"), (removed_at, "remove", "old")])
+    made = power_failure(calls, REMOVAL, lost_data=lost_data)
+    rows = made.rows("file")
+    assert made.fields.get(LABEL) == ("the power failure undid `remove old` on n1" if is_named else None)
+    assert ("remove old" in rows) == is_named
+
+
 def test_a_later_rename_is_not_blamed_for_a_value_whose_directory_was_synced():
     steps = [("write", "new"), ("sync", "new"), ("rename", "new", "data"), ("sync", ".")]
     made = power_failure([(start + turn, *step) for start in (150, 990) for turn, step in enumerate(steps)], RENAME)
@@ -133,5 +146,4 @@ def test_simplified_values_keep_the_file_rows_of_a_real_server(flaw, writes, cal
     trace = trace_of(failed)
     assert any(row_of(event).text.startswith("write new") for event in trace.key_events)
     assert call in failed.record.effects[0].detail
-    if flaw == "rename":  # The value ties the failure to the rename. Only shrinking can tie it to a removal.
-        assert call in dict(failed.record.story.conclusions)[LABEL]
+    assert call in dict(failed.record.story.conclusions)[LABEL]
