@@ -60,8 +60,10 @@ class Contacts:
 
     def peers_silent_since(self, server: str, operation: Operation) -> int | None:
         """Return when the server last received data from a peer, provided that none arrived during the operation."""
-        received = self._arrivals(server, 0, operation.completed or operation.invoked)
-        last = next((transfer.arrived for transfer in reversed(received) if transfer.src in self._servers), None)
+        received = self._received.get(server, [])
+        end = bisect_right(received, operation.completed or operation.invoked, key=lambda transfer: transfer.arrived)
+        latest_first = (received[position] for position in reversed(range(end)))
+        last = next((transfer.arrived for transfer in latest_first if transfer.src in self._servers), None)
         return last if last is not None and last < operation.invoked else None
 
     def _senders(self, node: str, first: int, last: int) -> set[str]:

@@ -7,6 +7,7 @@ from msgspec.structs import replace
 from splitbrain.support.installation import install_command
 
 from ...events.schema import Conclusions, Field
+from ...formatting.implied_values import READS
 from ...formatting.text import duration, keyed_request, truncate_text
 from ...metrics.crash_points import location_label
 from ..fault_fields import faults_field
@@ -68,6 +69,20 @@ def _responses_without_peers(observed: ExternalTimeline, ids: Mapping[Ref, int])
         # Such a read returned before the faults would have let its server reach a majority.
         if operation.index in observed.servers.unconfirmed:
             yield Field("Faster than a quorum round trip", request, ids.get(outcome))
-        elif (last_peer_message_at := observed.contacts.peers_silent_since(server, operation)) is not None:
+            continue
+        last_peer_message_at = observed.contacts.peers_silent_since(server, operation)
+        if last_peer_message_at is not None and (operation.f not in READS or _reads_wait_for_peers(observed, server)):
             silence = duration(operation.invoked - last_peer_message_at)
             yield Field("No peer message during", f"{request} (the last arrived {silence} earlier)", ids.get(outcome))
+
+
+def _reads_wait_for_peers(observed: ExternalTimeline, server: str) -> bool:
+    """Return whether the server had served correct reads, and had received a peer's message during each of them."""
+    suspects = {op.index for verdict in observed.run.verdicts for each in verdict.evidence for op in each.operations}
+    reads = [
+        op
+        for op in observed.operations.values()
+        if op.f in READS and op.outcome == "ok" and observed.server_of(op) == server
+        if op.index not in suspects and refs.outcome(op).time < observed.failed_at
+    ]
+    return bool(reads) and all(observed.contacts.peers_silent_since(server, read) is None for read in reads)

@@ -15,7 +15,7 @@ from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple
 
 from splitbrain.histories.history import History
-from splitbrain.nemesis.family import FAMILIES, INTERRUPTING, OPERATIONS, STOPS
+from splitbrain.nemesis.family import FAMILIES, FILE_ERRORS, INTERRUPTING, KILLS, OPERATIONS, STOPS, STORAGE
 from splitbrain.nemesis.fault import NO_TARGET, Effect, FaultLocation
 from splitbrain.nemesis.loss import Loss
 
@@ -52,6 +52,12 @@ class InjectedFault(Span):
     def harms_files(self) -> bool:
         """Whether it corrupted files or lost unsynced changes. A suffix of `detail` records either."""
         return self.corrupts_files or bool(LOST_CHANGES.search(self.detail))
+
+    @property
+    def changes_data(self) -> bool:
+        """Whether it can leave a server with other files than it intended, as a failed sync or a crash point does."""
+        is_at_crash_point = self.family in KILLS and self.location is not None
+        return self.harms_files or is_at_crash_point or self.family in (*FILE_ERRORS, *STORAGE)
 
     @property
     def ref(self) -> Ref:

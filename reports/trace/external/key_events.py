@@ -20,7 +20,7 @@ from splitbrain.checkers.linearizability.counterexample.other_keys import ANOTHE
 from splitbrain.checkers.verdict import Evidence
 from splitbrain.histories.operation import Operation
 from splitbrain.histories.selection import on_key, with_indexes
-from splitbrain.nemesis.family import BLOCKING, KILLS, OPERATIONS
+from splitbrain.nemesis.family import BLOCKING, FILE_ERRORS, KILLS, OPERATIONS
 from splitbrain.nemesis.injection.file_points import DESTRUCTIVE_CALLS, OPERATION_WINDOW_NS
 
 from ...events.schema import CONTEXT, ESSENTIAL, IMPORTANT, RELEVANT, KeyEventReason
@@ -30,13 +30,14 @@ from ...traffic.transfer import Transfer
 from ..focus import expected_writes
 from . import refs
 from .faults import InjectedFault
-from .logs import recovery_error
+from .logs import disk_error_line, recovery_error
 from .observed import ExternalTimeline
 from .refs import Ref, Selected
-from .suspect_faults import elections, faults_and_failovers
+from .suspect_faults import elections, faults_and_failovers, last_changes, last_data_change
 
 MAX_OPERATIONS: Final = 6
 MAX_EARLIER_FAULTS: Final = 6
+MAX_LOGGED_ERRORS: Final = 3
 
 
 def failure_events(observed: ExternalTimeline, involved: Collection[InjectedFault] = ()) -> Selected:
@@ -65,12 +66,15 @@ def key_events(observed: ExternalTimeline, selected: Iterable[tuple[Ref, KeyEven
             if ref not in reasons or reason.rank < reasons[ref].rank:
                 reasons[ref] = reason
 
+    for fault in (fault for fault in observed.faults if fault.is_localized):
+        reasons[fault.ref] = KeyEventReason("race location" if fault.family == "stall" else "crash point", ESSENTIAL)
     add(selected)
     # End at the last selected operation, crash or violation. The latter two have the stage `other`.
     until = max(ref.time for ref in reasons if ref.stage in ("invoke", "complete", "other"))
     add(_required_faults(observed, until))
     faults = {fault: reasons[fault.ref] for fault in observed.faults if fault.ref in reasons}
-    add(_recoveries(observed, faults, until))
+    add(_recoveries(observed, faults))
+    add(_logged_errors(observed, faults, until))
     add(_invocations(observed, reasons))
     add(_before_elections(observed, reasons))
     return {ref: reason for ref, reason in reasons.items() if ref.time <= until}
@@ -127,6 +131,10 @@ def _counterexample(observed: ExternalTimeline, evidence: Evidence, involved: Co
         ref = refs.outcome(write) if (write.completed or 0) <= observed.failed_at else refs.invocation(write)
         yield ref, KeyEventReason("wrote the expected value", ESSENTIAL)
     yield from faults_and_failovers(observed, operations, involved)
+    yield from last_changes(observed, observed.server_of(operations[-1]), observed.failed_at)
+    # The server that acknowledged or returned the missed value may have lost it, or may never have passed it on.
+    if (earlier := suspect or observed.contradicted) and (server := observed.server_of(earlier)):
+        yield from last_changes(observed, server, observed.failed_at, since=earlier.invoked)
     yield from _pending_during_stalls(observed, operations[-1])
     for operation in operations[-2:]:
         yield from _logged_during(observed, operation)
@@ -168,7 +176,9 @@ def _unserved_requests(observed: ExternalTimeline) -> Selected:
     faults = [
         fault for fault in active(observed.faults, 0, first_unserved.invoked) if server in fault.targets or not server
     ]
-    yield from _last_faults(faults)
+    yield from last_data_change(observed, server, first_unserved.invoked)
+    for fault in faults[-1:]:
+        yield fault.ref, KeyEventReason("last fault on the server", IMPORTANT)
 
     last_fault_start = faults[-1].start if faults else first_unserved.invoked
     new_leaders = [
@@ -182,7 +192,7 @@ def _before_crash(observed: ExternalTimeline, crash: Crash) -> Selected:
     server = crash.node or crash.server
     faults = [fault for fault in active(observed.faults, 0, crash.time) if server in fault.targets]
     kills = [fault for fault in faults if fault.family in KILLS]
-    yield from _last_faults(kills)
+    yield from last_changes(observed, server, crash.time)
     for fault in [fault for fault in faults if fault.family in OPERATIONS][-1:]:
         yield fault.ref, KeyEventReason("last administrative operation", IMPORTANT)
     if kills:
@@ -254,18 +264,9 @@ def _last_requests(observed: ExternalTimeline, server: str, until: int, since: i
         yield refs.invocation(operation), KeyEventReason("last request to the server", RELEVANT)
 
 
-def _last_faults(faults: list[InjectedFault]) -> Selected:
-    if data_losses := [fault for fault in faults if fault.harms_files]:
-        yield data_losses[-1].ref, KeyEventReason("last data loss of the server", IMPORTANT)
-    if faults:
-        yield faults[-1].ref, KeyEventReason("last fault on the server", IMPORTANT)
-
-
 def _required_faults(observed: ExternalTimeline, until: int) -> Selected:
     faults = active(observed.faults, 0, until)
     localized = [fault for fault in faults if fault.is_localized]
-    for fault in localized:
-        yield fault.ref, KeyEventReason("race location" if fault.family == "stall" else "crash point", ESSENTIAL)
     # Without reruns, as in a regression test, no fault is localized. The last one may still be at the crash point.
     for fault in localized or faults[-1:]:
         if fault.family in KILLS and fault.location:
@@ -292,8 +293,8 @@ def _calls_around(observed: ExternalTimeline, kill: InjectedFault, server: str) 
         yield refs.file_call(call), KeyEventReason("first calls after the restart", CONTEXT)
 
 
-def _recoveries(observed: ExternalTimeline, faults: dict[InjectedFault, KeyEventReason], until: int) -> Selected:
-    """Select the ends of blocking faults, and errors logged after restarts.
+def _recoveries(observed: ExternalTimeline, faults: dict[InjectedFault, KeyEventReason]) -> Selected:
+    """Select the ends of blocking faults.
 
     An end gets the rank of its fault, so that no output shows activity on a server that still appears to be stopped.
     In quorum churn, a partition that the next one replaces needs no end.
@@ -303,9 +304,18 @@ def _recoveries(observed: ExternalTimeline, faults: dict[InjectedFault, KeyEvent
         is_replaced = observed.is_scripted and fault.family == "partition" and fault.stop in partition_starts
         if fault.family in BLOCKING and not is_replaced:
             yield from ((end, KeyEventReason("end of a fault", reason.rank)) for end in observed.fault_ends[fault])
-    errors = (recovery_error(fault, observed.servers.logs, until) for fault in faults if fault.family in KILLS)
-    for line in [*filter(None, errors)][:2]:
-        yield refs.log(line), KeyEventReason("error after a restart", IMPORTANT)
+
+
+def _logged_errors(observed: ExternalTimeline, faults: dict[InjectedFault, KeyEventReason], until: int) -> Selected:
+    """Select what servers logged about disk errors and after restarts. The most important faults come first."""
+    errors = []
+    for fault, reason in sorted(faults.items(), key=lambda item: item[1].rank):
+        rank = min(reason.rank, IMPORTANT)
+        if fault.family in FILE_ERRORS and (line := disk_error_line(fault, observed.faults, observed.logs)):
+            errors.append((refs.log(line), KeyEventReason("logged during the disk errors", rank)))
+        elif fault.family in KILLS and (line := recovery_error(fault, observed.servers.logs, until)):
+            errors.append((refs.log(line), KeyEventReason("error after a restart", rank)))
+    yield from errors[:MAX_LOGGED_ERRORS]
 
 
 def _before_elections(observed: ExternalTimeline, selected: dict[Ref, KeyEventReason]) -> Selected:

@@ -13,10 +13,10 @@ from typing import Final
 
 from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.cluster.state import PRIMARY_ROLES
-from splitbrain.nemesis.family import BLOCKING, KILLS, OPERATIONS, STOPS
+from splitbrain.nemesis.family import BLOCKING, CLOCKS, KILLS, OPERATIONS, STOPS
 from splitbrain.support.units import SECOND
 
-from ...events.schema import IMPORTANT, RELEVANT, KeyEventReason
+from ...events.schema import ESSENTIAL, IMPORTANT, RELEVANT, KeyEventReason
 from ...formatting.fault_spans import active
 from ...model.server_record import RoleSpan
 from . import refs
@@ -45,6 +45,23 @@ def faults_and_failovers(
             yield fault.ref, KeyEventReason("fault on the previous leader", IMPORTANT)
 
 
+def last_changes(observed: ExternalTimeline, server: str, until: int, since: int = 0) -> Selected:
+    """Select the last fault that changed the server's data, and the last that restarted it or changed its clock.
+
+    Their effects outlast them, so only the latter must have been active `since` some time. If the server is unknown
+    (""), any server counts.
+    """
+    yield from last_data_change(observed, server, until)
+    changes = [fault for fault in _faults_on(observed, server, until) if fault.family in (*KILLS, *CLOCKS)]
+    for fault in active(changes, since, until)[-1:]:
+        yield fault.ref, KeyEventReason("last restart or clock change of the server", ESSENTIAL)
+
+
+def last_data_change(observed: ExternalTimeline, server: str, until: int) -> Selected:
+    for fault in [fault for fault in _faults_on(observed, server, until) if fault.changes_data][-1:]:
+        yield fault.ref, KeyEventReason("last fault that changed the server's data", ESSENTIAL)
+
+
 def elections(observed: ExternalTimeline, servers: Sequence[str]) -> list[RoleSpan]:
     """Return the new leaders in the groups of these servers. A leader that resumes after a pause is not new."""
     groups = {observed.groups.get(server) for server in servers if server}
@@ -59,6 +76,10 @@ def elections(observed: ExternalTimeline, servers: Sequence[str]) -> list[RoleSp
             if previous_role != span.role or has_restarted:
                 leaders.append(span)
     return leaders
+
+
+def _faults_on(observed: ExternalTimeline, server: str, until: int) -> list[InjectedFault]:
+    return [fault for fault in observed.effective_faults(until) if server in fault.targets or not server]
 
 
 def _failovers(observed: ExternalTimeline, servers: Sequence[str], start: int, end: int) -> list[RoleSpan]:
@@ -125,10 +146,7 @@ def _suspects(
         return likely[: max(MAX_SUSPECTS, len(implicated) + 1)]
 
     # Too few are likely, so fill up with other faults from that time.
-    kills = [fault for fault in all_begun if fault.family in KILLS and (server in fault.targets or not server)]
-    # An old kill is a suspect only if the culprit stands alone, or no fault overlaps the counterexample.
-    last_kill = [] if others and overlapping else kills[-1:]
-    possible = (*likely, *_by_weight(recent)[:1], *last_kill, *_by_weight(recent), *_by_weight(overlapping))
+    possible = (*likely, *_by_weight(recent), *_by_weight(overlapping))
     return list(dict.fromkeys(possible))[:MIN_SUSPECTS]
 
 

@@ -240,12 +240,99 @@ def test_leaders_of_other_groups_are_not_selected() -> None:
     assert [node.group for node in trace.nodes if node.kind == "server"] == ["a", "b", "b", "a"]
 
 
-@pytest.mark.parametrize(("heard", "is_alone"), [(900, True), (5005, False)])
-def test_a_response_without_a_peer_message_is_a_field(heard: int, is_alone: bool) -> None:
-    run = run_with_missed_write("n1", "n2")
-    run.send("n1", "n2", heard, b"heartbeat")
-    run.rows()
-    assert (run.trace.failure in [field.event for field in run.trace.conclusions.fields]) == is_alone
+@pytest.mark.parametrize(
+    ("correct_reads", "heard", "is_named"),
+    [([900], [905], True), ([900], [905, 5005], False), ([900, 950], [905], False), ([], [905], False)],
+    ids=["only this read", "a peer's message arrived", "a correct read too", "no correct read to compare"],
+)
+def test_a_read_without_a_peer_message_is_a_field(correct_reads: list[int], heard: list[int], is_named: bool) -> None:
+    run = RunBuilder("n1", "n2")
+    run.operation("c0", "n1", "write", 246, 100, 200)
+    for start in correct_reads:
+        run.operation("c2", "n2", "read", 246, start, start + 10)
+    run.operation("c1", "n2", "read", None, 5000, 5010)
+    for time in heard:
+        run.send("n1", "n2", time, b"heartbeat")
+    failed = run.failed()
+    verdict = invalid_verdict(failed.finished.history, "stale read", [0, len(correct_reads) + 1])
+    trace = replace_data(failed, verdicts=[verdict]).build_trace().trace
+    assert (trace.failure in [field.event for field in trace.conclusions.fields]) == is_named
+
+
+def run_with_recent_faults(family: str, server: str, **effect: object) -> RunBuilder:
+    """The fault at 10 ms precedes the counterexample, and many later faults, restarts and elections."""
+    run = run_with_missed_write("n1", "n2", "n3")
+    run.fault(family, server, 10, 50, **effect)
+    for start in range(1000, 5000, 500):
+        run.fault("kill", "n2", start, start + 100)
+        run.fault("pause", "n3", start + 200, start + 300)
+    roles = (RoleSpan(name, "leader", at * MS, 9000 * MS) for name, at in {"n1": 0, "n2": 1400, "n3": 4900}.items())
+    run.servers = replace(run.servers, roles=tuple(roles))
+    return run
+
+
+def main_rows_before(run: RunBuilder, time: int, **options: object) -> list[str]:
+    run.rows(**options)
+    return [row.cells.as_row.text for row in run.story.main_rows if row.time < time * MS]
+
+
+CRASH_POINT = FaultLocation(server="n3", site="", operation="rename snapshot.tmp", words="", in_recovery=False)
+
+
+@pytest.mark.parametrize(
+    ("family", "server", "effect", "is_shown"),
+    [
+        ("files.errors", "n3", {}, True),
+        ("files.full", "n1", {}, True),  # It acknowledged the write.
+        ("files.errors", "n2", {}, False),
+        ("files.errors", "n3", {"count": 0}, False),
+        ("power", "n1", {"detail": "n1 (unsynced changes of n1/log (1 sector) lost)"}, True),
+        ("kill", "n1", {"place": replace(CRASH_POINT, server="n1")}, True),
+        ("kill", "n1", {}, False),
+        ("kill", "n3", {}, True),
+        ("clock.jump", "n3", {}, True),
+        ("clock.jump", "n1", {}, False),
+    ],
+)
+def test_an_old_fault_is_shown_if_it_changed_the_data_or_the_responding_server(
+    family: str, server: str, effect: dict[str, object], is_shown: bool
+) -> None:
+    assert bool(main_rows_before(run_with_recent_faults(family, server, **effect), 11)) == is_shown
+
+
+def test_the_restart_of_the_server_that_acknowledged_the_missed_write_is_shown() -> None:
+    run = run_with_recent_faults("pause", "n2")
+    run.fault("kill", "n1", 210, 220)
+    assert main_rows_before(run, 300)[-2:] == ["kill n1", "restart n1"]
+
+
+def test_a_later_restart_does_not_hide_a_kill_at_a_crash_point() -> None:
+    run = run_with_recent_faults("kill", "n3", place=CRASH_POINT)
+    run.fault("kill", "n3", 60, 70)
+    run.servers = replace(run.servers, logs=(LogLine("n3", 55 * MS, "ignoring snapshot.tmp"),))
+    rows = main_rows_before(run, 100)
+    assert rows == ["kill n3", "restart n3", "log ignoring snapshot.tmp", "kill n3", "restart n3"]
+
+
+@pytest.mark.parametrize(
+    "failure",
+    [
+        {},
+        {"crashes": (Crash(sentence="n3 crashed", node="n3", time=6000 * MS),)},
+        {"liveness": {"promised": True, "met": False, "sentence": "", "since": 6000 * MS}},
+    ],
+    ids=["wrong response", "crash", "liveness"],
+)
+def test_disk_errors_come_with_the_line_that_is_unusual_for_a_healthy_disk(failure: dict[str, object]) -> None:
+    run = run_with_recent_faults("files.errors", "n3")
+    run.fault("files.errors", "n3", 60, 90)
+    if "liveness" in failure:
+        run.operation("c2", "n3", "read", None, 6000, 6010, "fail")
+    lines = {5: "tick 1", 20: "skipped entry 7", 65: "tick 2", 70: "skipped entry 8", 80: "skipped entry 9"}
+    later = {5000 + number: f"tick {number}" for number in range(3)}
+    logs = (LogLine("n3", at * MS, text) for at, text in (lines | later).items())
+    run.servers = replace(run.servers, logs=tuple(logs))
+    assert main_rows_before(run, 100, **failure) == ["files.errors n3", "log skipped entry 8"]
 
 
 def test_an_acknowledgement_that_leaves_before_the_sync_is_shown_before_it() -> None:
