@@ -1,8 +1,8 @@
 """`splitbrain explain` prints a saved run, and shrinks it if it can. `run --until-failure` uses `explain_run` too.
 
-For example, a campaign has saved a failure with 200 operations. `explain` prints it immediately, reruns it to verify
-that it reproduces, shrinks it to 3 operations, and prints that run too. The shrunk run is saved in a subfolder, so the
-next `explain` prints only that.
+For example, a campaign has saved a failure with 200 operations. `explain` prints its verdict, reruns it to verify
+that it reproduces, shrinks it to 3 operations, and explains that run. The shrunk run is saved in a subfolder for the
+next `explain`.
 
 `Results` is the summary on disk, and `RunResult` a complete run in memory. A record's `event_log` is a hash of all
 events, so equal hashes mean identical runs. `catalogue.may_load()` is false if the run's code is outside the current
@@ -26,6 +26,7 @@ from splitbrain.reports.formatting.labels import display_facts, group_name, verd
 from splitbrain.reports.formatting.text import pluralize, printable
 from splitbrain.reports.model.reason_codes import REFUSED_MOVE
 from splitbrain.reports.model.record import EXACT_REPLAY, NO_PROMISE, RunRecord
+from splitbrain.reports.terminal.brief import verdict_line
 from splitbrain.reports.terminal.event_table import conclusion_lines, state_lines, stuck_lines
 from splitbrain.reports.terminal.line import Line
 from splitbrain.reports.terminal.verbose import (
@@ -121,8 +122,8 @@ def command(
     """Explain why RUN failed: the violation, the required faults, the key events, and the code that they ran.
 
     RUN is a run directory, a run id or a prefix of one, a campaign, or `latest`. The default is the latest failure.
-    The saved run is printed immediately. If it is simulated and not yet fully shrunk, it is then shrunk within
-    --shrink-time and explained again. With --all, a simulated run that did not fail is rerun to list its events.
+    A simulated run that is not yet fully shrunk is shrunk first, within --shrink-time. Ctrl-C explains the smallest
+    run so far. With --all, a simulated run that did not fail is rerun to list its events.
     Only the most relevant functions are listed; -v or a filter lists the others too.
     Exits with the run's exit code.
     """
@@ -159,46 +160,33 @@ def explain_run(
     remarks = [Line(f"note: {problem}", "unsure")] if problem else []
     can_rerun = not problem and catalogue.may_load() and runtime_kind_for(test).is_deterministic
     can_shrink = results.violation is not None and can_rerun and not is_reduced(test)
-    will_shrink = can_shrink and _is_worth_shrinking(path, shrink_seconds)
-
-    def show_run(remarks: list[Line]) -> None:
-        pointers = [] if events else explain_hint((shrunk or results).record, path)
-        hints: list[Line] = []
-        if catalogue.may_load():
-            hints += simulator_hint(test, results.record)
-            hints += debug_hint(test, results.record, path) if can_rerun else ()
-            remarks = [*remarks, *stale_read_hint(test, results.violation, results.record.effects)]
-        if (path / REPORT).exists():
-            pointers.append(Line(f"Report: {path / REPORT}", "dim"))
-        if verbosity() == "verbose" or (events and verbosity() == "normal"):
-            show(
-                [*_verbose_lines(path, results, shrunk, event_filter if events else None), *hints, *pointers, *remarks]
-            )
-        else:
-            show([*brief(results, shrunk, remarks, path), *hints])
-
-    # Shrinking takes a while, so `explain` prints the saved run first, and prints it again only if it got smaller.
-    is_printed = will_shrink and events and verbosity() != "quiet"
-    if is_printed:
-        show_run([Line("")])
-
-    if will_shrink:
+    if can_shrink and _is_worth_shrinking(path, shrink_seconds):
+        if events and verbosity() != "quiet":  # Shrinking takes a while.
+            show([verdict_line(results.record, results.violation), Line("")])
         with VerdictGuard("shrinking") as guard:
             remarks, rerun_differs = _shrink(path, test, results, shrink_seconds, result)
             if rerun_differs:
                 # Stop claiming that the printed command replays the run exactly.
                 results = replace(results, record=replace(results.record, again=NO_PROMISE))
         remarks += (Line(f"note: {text}", "unsure") for text in guard.notes)
-        shrunk_before, shrunk = shrunk, _shrunk_results(path)
+        shrunk = _shrunk_results(path)
         results = replace(results, record=with_saved_key_events(results.record, path))
-        is_printed = is_printed and shrunk == shrunk_before
     elif can_shrink and shrink_seconds and not _is_finished(path):
         remarks.append(shrink_hint(test, path, is_begun=shrunk is not None))
     remarks += saved_secondary_failures(path)
-    if is_printed:
-        show(remarks)
+
+    pointers = [] if events else explain_hint((shrunk or results).record, path)
+    hints: list[Line] = []
+    if catalogue.may_load():
+        hints += simulator_hint(test, results.record)
+        hints += debug_hint(test, results.record, path) if can_rerun else ()
+        remarks += stale_read_hint(test, results.violation, results.record.effects)
+    if (path / REPORT).exists():
+        pointers.append(Line(f"Report: {path / REPORT}", "dim"))
+    if verbosity() == "verbose" or (events and verbosity() == "normal"):
+        show([*_verbose_lines(path, results, shrunk, event_filter if events else None), *hints, *pointers, *remarks])
     else:
-        show_run(remarks)
+        show([*brief(results, shrunk, remarks, path), *hints])
     return exit_code_for(results.record.grade), lambda: run_document(test, path, results, shrunk)
 
 
@@ -367,7 +355,9 @@ def _is_library(system: str, function: Function) -> bool:
 
 
 def _events(directory: Path, record: RunRecord, event_filter: Filter) -> Iterator[Line]:
+    """List the events. Only `-v` adds the sections that would tell them again."""
     trace = read_trace(directory)
+    is_verbose = verbosity() == "verbose"
     if trace is None:
         if event_filter != KEY_EVENTS:
             raise UsageError(f"{directory} has no trace to filter: record one with `{replay_command(directory)}`")
@@ -375,11 +365,11 @@ def _events(directory: Path, record: RunRecord, event_filter: Filter) -> Iterato
         if record.story is None and record.event_log:
             yield Line(f"This run has no trace. Record one with: {replay_command(directory)}", "command")
     else:
-        yield from raw_response_lines(record)
+        yield from raw_response_lines(record, is_brief=not is_verbose)
         if record.story is not None:
             yield from stuck_lines(record.story)
             yield from conclusion_lines(record.story)
             yield from state_lines(record.story, table_width()) if event_filter == KEY_EVENTS else ()
         yield from _listing(trace, record, event_filter)
-    if event_filter == KEY_EVENTS:
+    if event_filter == KEY_EVENTS and (is_verbose or trace is None):
         yield from value_flow_lines(record)

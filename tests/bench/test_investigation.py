@@ -56,14 +56,15 @@ def test_the_limit_of_explain_includes_the_first_and_the_last_rerun(seconds, mon
     assert "splitbrain shrink runs/default/" in capsys.readouterr().out
 
 
-def test_explain_prints_the_stored_run_before_any_rerun(monkeypatch, capsys):
+def test_explain_prints_the_verdict_before_any_rerun_and_the_events_once(monkeypatch, capsys):
     fake_runs(monkeypatch)
     command(["run", *TEST])
     capsys.readouterr()
     printed = []
     fake_runs(monkeypatch, step=lambda phase: printed.append(capsys.readouterr().out))
     command(["explain", "--shrink"])
-    assert "Key events:" in printed[0]
+    assert "INVALID  stale read or lost write on x" in printed[0]
+    assert "".join([*printed, capsys.readouterr().out]).count("Key events:") == 1
 
 
 @pytest.mark.slow

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
+import msgspec
 import pytest
 from cli_runner import Command
 from msgspec.structs import replace
@@ -16,9 +17,11 @@ from splitbrain.bench.cli import main
 from splitbrain.bench.cli.list import KINDS
 from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.shrinking import workers
-from splitbrain.bench.storage.run_directory import read_recorded
+from splitbrain.bench.storage.run_directory import read_recorded, read_results
+from splitbrain.reports.model.trace_summary import ValueFlow
 from splitbrain.reports.trace.storage import read_trace
 from splitbrain.support import interrupts
+from splitbrain.systems.stores.exchange import Exchange
 
 MANUAL = (Path(__file__).resolve().parents[3] / "docs" / "reference" / "json.md").read_text()
 TWICE = "exactly_once --bug no-table --faults copies.json --seed 0 --operations 20"
@@ -128,6 +131,26 @@ def test_filters_narrow_the_events(run_json: Ask, capsys: pytest.CaptureFixture[
     for options, message in (("--node s9", "no node 's9'; it has c0"), ("--since 2s --until 1s", "later than")):
         assert main.run(["explain", *options.split()]) == BAD_INPUT
         assert message in capsys.readouterr().err
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("option", "is_listed"), [("", False), ("-v", True)])
+def test_only_verbose_output_repeats_the_events_as_rejections_and_value_flows(
+    run_json: Ask, cli: Command, option: str, is_listed: bool
+) -> None:
+    path = Path(run_json(f"run {TWICE} --no-shrink")["run"], "results.json")
+    results = read_results(path.parent)
+    exchanges = tuple(
+        Exchange(operation=0, kind="read", key="x", server=server, request="GET x", text=text, meaning=meaning)
+        for server, text, meaning in [("n1", "rejection", "not_leader"), ("n2", "1", "value")]
+    )
+    story = replace(results.record.story, trails=(ValueFlow("flow of the value", ()),))
+    path.write_bytes(
+        msgspec.json.encode(replace(results, record=replace(results.record, story=story, responses=exchanges)))
+    )
+    output = cli(f"explain --no-shrink {option}").stdout
+    assert "n2 'GET x'" in output
+    assert ["rejection" in output, "flow of the value" in output] == [is_listed, is_listed]
 
 
 @pytest.mark.slow
