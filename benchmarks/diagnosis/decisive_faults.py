@@ -1,0 +1,183 @@
+"""Measures the reports of imitated public bugs, after runs with many irrelevant faults. It needs Go.
+
+    PYTHONHASHSEED=0 python benchmarks/diagnosis/decisive_faults.py DIRECTORY [--bug NAME]...
+
+Random faults are added to the schedule of a bug in `detection/public_bugs/`, until a run fails with the bug's decisive
+fault and passes without it. That schedule is saved in DIRECTORY, and is reused by the next measurement. The columns:
+
+\b
+    faults    the faults that began before the failure
+    table     whether the table of `run --no-shrink` has the decisive fault
+    lines     the length of `explain --no-shrink`, and that of `explain`
+    function  whether each of them prints a function that tests for the bug
+"""
+
+import json
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+from random import Random
+from statistics import median
+from typing import Any, NamedTuple
+
+import click
+
+from splitbrain.reports.events.row_context import RowContext
+from splitbrain.reports.trace.storage import read_trace
+from splitbrain.reports.trace.table_rows import main_events
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "detection" / "public_bugs"))
+
+from measure import HERE, bugs_of, build, declaration_of
+
+Schedule = list[dict[str, Any]]
+
+
+class Bug(NamedTuple):
+    """`decisive` is the position in the bug's schedule of the fault that the faulty code mishandles."""
+
+    server: str
+    name: str
+    decisive: int
+
+
+BUGS = (
+    Bug("viewstamped", "write-error-continues", 0),
+    Bug("viewstamped", "unsaved-snapshot", 3),
+    Bug("viewstamped", "view-before-log", 3),
+    Bug("viewstamped", "transfer-keeps-lease", 1),
+    Bug("raft", "failed-append-leaves-gap", 0),
+    Bug("raft", "commit-saved-before-snapshot", 1),
+    Bug("raft", "wall-clock-lease", 1),
+    Bug("paxos", "failed-install-ignored", 1),
+    Bug("paxos", "received-snapshot-not-synced", 1),
+    Bug("paxos", "leader-counts-unsynced-entries", 1),
+)
+RANDOM_FAULTS = 12
+RANDOM_FAULT_TYPES = (
+    {"family": "kill"},
+    {"family": "pause"},
+    {"family": "partition", "shape": "isolate", "reject": True},
+    {"family": "packets.delay", "delay": "5ms"},
+)
+MAX_ATTEMPTS = 40
+
+
+class Measurement(NamedTuple):
+    faults: int
+    shows_fault: bool
+    unshrunk_lines: int
+    lines: int
+    unshrunk_shows_function: bool
+    shows_function: bool
+
+
+def splitbrain(runs: Path, *arguments: str | Path) -> subprocess.CompletedProcess[str]:
+    command = [sys.executable, "-m", "splitbrain", *map(str, arguments), "--runs-dir", str(runs)]
+    return subprocess.run(command, cwd=HERE, capture_output=True, text=True)
+
+
+def run(bug: Bug, schedule: Schedule, runs: Path) -> subprocess.CompletedProcess[str]:
+    shutil.rmtree(runs, ignore_errors=True)
+    runs.mkdir(parents=True)
+    (runs / "faults.json").write_text(json.dumps(schedule))
+    options = ["-o", f"bug={bug.name}", "--faults", runs / "faults.json", *bugs_of(bug.server)[bug.name]["flags"]]
+    return splitbrain(runs, "run", declaration_of(bug.server), "--no-shrink", *options)
+
+
+def noisy_schedule(bug: Bug, runs: Path) -> Schedule:
+    stored: Schedule = json.loads((HERE / bug.server / "schedules" / f"{bug.name}.json").read_text())
+    # The fault keeps its position, because other faults refer to it.
+    never = {"on": "n1", "at": "1000s"}
+    without_decisive = [fault | never if fault is stored[bug.decisive] else fault for fault in stored]
+    for seed in range(MAX_ATTEMPTS):
+        noise = random_faults(Random(seed), duration_ms(bug))
+        if run(bug, stored + noise, runs).returncode == 1 and run(bug, without_decisive + noise, runs).returncode == 0:
+            return stored + noise
+    raise click.ClickException(f"{bug.name}: none of {MAX_ATTEMPTS} schedules needs the decisive fault")
+
+
+def duration_ms(bug: Bug) -> int:
+    flags = bugs_of(bug.server)[bug.name]["flags"]
+    time = flags[flags.index("--time") + 1]
+    return int(time.removesuffix("ms")) if time.endswith("ms") else 1000 * int(time.removesuffix("s"))
+
+
+def random_faults(random: Random, until_ms: int) -> Schedule:
+    """Return short faults on single servers, which rarely undo the state that the bug's schedule prepares."""
+    return [
+        random.choice(RANDOM_FAULT_TYPES)
+        | {
+            "on": f"n{random.randint(1, 3)}",
+            "at": f"{random.randrange(until_ms)}ms",
+            "lasts": f"{random.randint(10, 60)}ms",
+        }
+        for _ in range(RANDOM_FAULTS)
+    ]
+
+
+def decisive_ids(bug: Bug, schedule: Schedule) -> range:
+    """A repeated fault has an id for each repetition."""
+    first = sum(fault.get("times", 1) for fault in schedule[: bug.decisive])
+    return range(first, first + schedule[bug.decisive].get("times", 1))
+
+
+def shows_function(bug: Bug, text: str) -> bool:
+    """Return whether `explain` has the heading of a function that contains the bug's name."""
+    for path in (HERE / bug.server).glob("*.go"):
+        for function in re.finditer(
+            r"^func (?:\(.*?\) )?(\w+)(?:.*\{\n(?:\t.*\n|\n)*)", path.read_text(), re.MULTILINE
+        ):
+            heading = rf"{path.name}:\d+ {function[1]}  \(\* ran at"
+            if f'"{bug.name}"' in function[0] and re.search(heading, text):
+                return True
+    return False
+
+
+def measure(bug: Bug, directory: Path) -> Measurement:
+    runs, saved = directory / bug.name, directory / f"{bug.name}.json"
+    if not saved.exists():
+        saved.write_text(json.dumps(noisy_schedule(bug, runs)))
+    schedule = json.loads(saved.read_text())
+    (runs / "run.txt").write_text(run(bug, schedule, runs).stdout)
+    trace = read_trace(runs / "latest")
+    assert trace is not None
+    starts = [event for event in main_events(trace, RowContext.of(trace)) if event.kind == "fault"]
+    effects = json.loads((runs / "latest" / "results.json").read_text())["record"]["effects"]
+    failed_at = max(event.time for event in trace.key_events)
+
+    unshrunk, default = splitbrain(runs, "explain", "--no-shrink").stdout, splitbrain(runs, "explain", "-j1").stdout
+    (runs / "unshrunk.txt").write_text(unshrunk)
+    (runs / "explain.txt").write_text(default)
+    return Measurement(
+        faults=sum(bool(effect["targets"]) and effect["started"] <= failed_at for effect in effects),
+        shows_fault=any(event.fault in decisive_ids(bug, schedule) for event in starts),
+        unshrunk_lines=len(unshrunk.splitlines()),
+        lines=len(default.splitlines()),
+        unshrunk_shows_function=shows_function(bug, unshrunk),
+        shows_function=shows_function(bug, default),
+    )
+
+
+def row(name: str, *cells: float) -> str:
+    return f"{name:32}" + "".join(f"{cell:7g}" for cell in cells)
+
+
+@click.command(help=__doc__)
+@click.argument("directory", type=click.Path(file_okay=False, resolve_path=True, path_type=Path))
+@click.option("--bug", "names", multiple=True, type=click.Choice([bug.name for bug in BUGS]), help="Default: all.")
+def main(directory: Path, names: tuple[str, ...]) -> None:
+    click.echo(f"{'':32} faults  table         lines      function")
+    results = []
+    for bug in (bug for bug in BUGS if not names or bug.name in names):
+        build(bug.server)
+        results.append(measure(bug, directory))
+        click.echo(row(bug.name, *results[-1]))
+    columns = zip(*results, strict=True)
+    click.echo(row("median or count", *((sum if type(cells[0]) is bool else median)(cells) for cells in columns)))
+
+
+if __name__ == "__main__":
+    main()
