@@ -308,8 +308,9 @@ def test_server_files_are_kept_on_request(tmp_path: Path) -> None:
     result = run(changed(TEST, operations=20), tmp_path / "run", keep_data=True)
     assert result.directory is not None
     kept = json.loads((result.directory / "data" / "n1" / "registers.json").read_text())
-    read = {operation.key: operation.output for operation in result.history if operation.f == "read"}
-    assert kept == {key: value for key, value in read.items() if value is not None}
+    # A write may follow the final reads.
+    last = {op.key: op.input if op.f == "write" else op.output for op in result.history if op.f in ("read", "write")}
+    assert kept == {key: value for key, value in last.items() if value is not None}
     with pytest.raises(UsageError, match="--keep-data applies only to external programs"):
         run(Test(system="ping_pong", seed=1), keep_data=True)
 

@@ -216,7 +216,10 @@ def test_a_simulated_database_has_a_lower_default_rate(system: str, given: dict[
 def test_a_plan_with_a_fault_that_the_system_does_not_tolerate_says_what_to_change() -> None:
     result = simulated("plain", schedule=[Fault(family="power", on="n1", at="100ms", delay="10ms", lasts="100ms")])
     assert result.grade == "inert"
-    assert result.record.sentence.endswith("`Tolerance` has power=0: raise that, or use --beyond-tolerance")
+    assert result.record.sentence.endswith(
+        "`Tolerance` has power=0: raise that, or use --beyond-tolerance; "
+        "to allow power, declare `tolerance=Tolerance(kill=1, pause=1, power=1)`"
+    )
 
 
 @pytest.mark.parametrize(
