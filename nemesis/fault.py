@@ -313,6 +313,8 @@ class Effect(msgspec.Struct, kw_only=True, gc=False):
     losses: tuple[Loss, ...] = ()
     kind: str = ""
     """The request type that the fault targeted, or the administrative operation that it called on a server."""
+    restarted: int | None = None
+    """When its server was restarted because of these disk errors, after fault injection."""
 
     @property
     def done(self) -> str:

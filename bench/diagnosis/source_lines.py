@@ -132,7 +132,8 @@ def _may_have_source(files: Sequence[str], tables: LineTables) -> bool:
 
 def _missing_source(tables: LineTables) -> str:
     """Libraries rarely belong to the project, so a missing `-g` is reported only for programs."""
-    problems = (table.problem for path, table in tables.by_path.items() if ".so" not in Path(path).suffixes)
+    programs = (table for path, table in tables.by_path.items() if {".so", ".node"}.isdisjoint(Path(path).suffixes))
+    problems = (table.problem for table in programs)
     if any(table.lines for table in tables.by_path.values()):
         return next(filter(None, problems), "the servers ran none of this project's code around the key events")
     unsupported = "executed lines are recorded only for this project's Go, C, C++ or Rust code, and its .py files"

@@ -14,8 +14,10 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from splitbrain.checkers.checker import Budget, budget_of
+from splitbrain.nemesis.fault_kinds import kinds_of
 from splitbrain.reports.events.schema import Trace
 from splitbrain.reports.model.checked_run import CheckedRun
+from splitbrain.reports.model.failure import faults_before_failure
 from splitbrain.reports.model.record import NO_PROMISE, RunRecord
 from splitbrain.reports.model.server_record import ServerRecord
 from splitbrain.reports.model.trace_summary import TraceSummary
@@ -28,6 +30,7 @@ from splitbrain.systems.traits import has_compound_operations
 
 from ..checking.grades import CHECK_INTERRUPTED
 from ..checking.guarded_checker import GuardedChecker
+from ..checking.runs.declarations import excluding_advice
 from ..checking.runs.finished_run import FinishedRun
 from ..checking.runs.live_check import violations_so_far
 from ..checking.runs.replica_reads import workload_with_servers
@@ -92,6 +95,8 @@ class RunAnalysis:
                 record = with_location(record, self._required_fault_count(record))
                 if self._recording is not None:
                     record = _with_annotations(record, self._recording)
+                if self._annotations.has_tested_kinds:
+                    record = self._with_required_kinds(record, checked)
                 self._update_result(record, checked)
                 if self._settings.on_result is not None:
                     self._settings.on_result(self.result)
@@ -163,6 +168,11 @@ class RunAnalysis:
                 checked, finished.history, prepared.workload.checkers, servers, server_by_operation
             )
         return reclassify_as(checked, self._annotations.anomaly) if self._recording else checked
+
+    def _with_required_kinds(self, record: RunRecord, checked: Verdicts) -> RunRecord:
+        faults = faults_before_failure(CheckedRun(record, self._finished.history, checked.verdicts))
+        exclusion = excluding_advice(self._prepared.test, self._prepared.system, faults)
+        return msgspec.structs.replace(record, required_kinds=kinds_of(faults), exclusion=exclusion)
 
     def _required_fault_count(self, record: RunRecord) -> int:
         """Return how many of the last faults at crash or suspension points the failure is known to require."""

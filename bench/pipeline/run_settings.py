@@ -26,6 +26,7 @@ class Annotations:
 
     Attributes:
         minimal: Whether shrinking showed that the failure requires every fault.
+        has_tested_kinds: Whether it showed that for every kind of fault.
         required_fault_count: How many faults at crash or suspension points the failure required before shrinking.
         anomaly: The original run's anomaly name, which a shrunk run keeps.
         location: The `RunRecord.place` of the churn run from which this run was shrunk.
@@ -35,6 +36,7 @@ class Annotations:
     """
 
     minimal: bool = False
+    has_tested_kinds: bool = False
     required_fault_count: int = 0
     anomaly: str = ""
     location: str = ""

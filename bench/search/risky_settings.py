@@ -20,7 +20,6 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from splitbrain.nemesis.fault import Effect
 from splitbrain.nemesis.injection.expected_exits import follows_time_skip
 from splitbrain.nemesis.plan import Aim, Move
 from splitbrain.nemesis.search_tuning import MIN_CONTROL_OPERATIONS, OTHER_SEEDS
@@ -29,6 +28,7 @@ from splitbrain.reports.model.failure import (
     Failure,
     failure_of,
     failures_of,
+    faults_before_failure,
     has_bug_signal,
     has_same_failure,
     inner_failures,
@@ -110,13 +110,6 @@ def assess_risk(result: RunResult, risk: Risk, run: Run) -> RiskAssessment:
     if has_same_failure(result, without_move):
         return RiskAssessment(without_move, without_move, ruled_out)
     return RiskAssessment(result, without_move, Explanation(is_declared=is_permitted_alone and risk.permits(result)))
-
-
-def faults_before_failure(result: RunResult) -> list[Effect]:
-    """The faults that had begun when the failure showed."""
-    failure = failure_of(result)
-    time = result.record.ended_at if failure is None else failure.time
-    return [effect for effect in result.record.effects if effect.started is not None and effect.started <= time]
 
 
 def with_skip_counted(result: RunResult) -> RunResult:

@@ -98,6 +98,7 @@ class ShrinkAttempts:
         elif checkpoint.smallest is not None and not self._fails(checkpoint.smallest, ()):
             checkpoint.smallest = None
             checkpoint.passes = 0
+            checkpoint.has_tried_kinds = False
             checkpoint.tried = set()
 
     def try_in_order(self, tests: Iterable[Test], seeds: int = 0) -> bool:

@@ -41,6 +41,8 @@ class Checkpoint(msgspec.Struct, kw_only=True):
     """The run ids of the candidate tests so far, whether they failed or passed."""
     seconds: float = 0.0
     """The largest `--shrink-time` so far, or the time used until Ctrl-C. `explain` continues only with more time."""
+    has_tried_kinds: bool = False
+    """Whether the failure was lost without each kind of fault that `smallest` has."""
     finished: bool = False
     """Whether all passes completed, so that more time would not help."""
 

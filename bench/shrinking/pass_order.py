@@ -42,6 +42,7 @@ from .keep_interval import (
     late_excerpt,
     requests_before_fault,
 )
+from .kind_passes import fewer_fault_kinds
 from .many_faults import fault_subsets, unchained_faults, with_one_fault_less
 from .passes import (
     READABILITY_REDUCTIONS,
@@ -71,6 +72,7 @@ POLISH_BUDGET: Final = 15
 """The budget of the passes that only improve readability, in reruns of the failed run."""
 # The budgets of other passes, in the same unit.
 CHURN_BUDGET: Final = 30
+KINDS_BUDGET: Final = 100
 SIMPLER_CHURN_BUDGET: Final = 15
 REROLL_BUDGET: Final = 15
 RESTART_BUDGET: Final = 15
@@ -87,11 +89,19 @@ FEW_REQUESTS: Final = 8
 
 def ordered_passes(seeds: int) -> list[Pass]:
     """Return the passes in order. `seeds` is the affordable number of extra seeds per candidate."""
-    passes: list[Pass] = [
+    # If attempts are costly, the time may end before the cuts do.
+    return [*coarse_passes(seeds, removes_kinds_first=not seeds), *_fine_passes(seeds)]
+
+
+def coarse_passes(seeds: int, *, removes_kinds_first: bool) -> list[Pass]:
+    """Return the first passes, which are enough to learn the kinds of faults that the failure needs."""
+    remove_kinds = partial(_remove_kinds, seeds=min(FEW_SEEDS, seeds))
+    return [
         # 1. Shorten a quorum churn plan or a walk. Then *pin* the test: list its faults and requests explicitly.
         _shorten_walk,
         partial(_shrink_steps, seeds=seeds) if seeds else _shrink_costly_churn,
         _pin_test,
+        *([remove_kinds] if removes_kinds_first else []),
         # 2. Cut away the time, faults and requests that seem unrelated to the failure.
         _cuts(
             guided_passes.without_long_waits,
@@ -107,10 +117,26 @@ def ordered_passes(seeds: int) -> list[Pass]:
         partial(_halve_faults, seeds=seeds),
         _cuts(guided_passes.fewer_faults),
         _cuts(guided_passes.shorter_run, guided_passes.fewer_requests_until_stuck),
-        # 3. If many requests remain, the failure probably depends on their timing.
-        _specific_messages,
-        _restart_while_large,
+        remove_kinds,  # In the long run, a kind may have been needed only for its effect on the timing.
     ]
+
+
+def run_final_passes(attempts: ShrinkAttempts) -> None:
+    """Let the smallest run come to its end, and try it with the default knobs and without each of its faults."""
+    attempts.set_budget(POLISH_BUDGET)
+    _cuts(faults_as_injected)(attempts)
+    if not attempts.original.test.stop_on_violation:
+        _cuts(guided_passes.run_to_its_end)(attempts)
+    # Knobs are reset this late because a low threshold lets a much shorter run fail.
+    with attempts.separate_budget(POLISH_BUDGET):
+        _cuts(lambda hints: default_knobs(hints.run.test))(attempts)
+    _until_stable(_cuts(guided_passes.without_each_fault))(attempts)
+    _cuts(without_rejections)(attempts)
+
+
+def _fine_passes(seeds: int) -> list[Pass]:
+    # 3. If many requests remain, the failure probably depends on their timing.
+    passes: list[Pass] = [_specific_messages, _restart_while_large]
     if not seeds:  # Attempts are costly, as with external programs.
         return [*passes, _cuts(guided_passes.easier_to_read)]
     few = min(FEW_SEEDS, seeds)
@@ -126,19 +152,6 @@ def ordered_passes(seeds: int) -> list[Pass]:
         lambda attempts: attempts.set_budget(POLISH_BUDGET),
         _round(READABILITY_REDUCTIONS, few),
     ]
-
-
-def run_final_passes(attempts: ShrinkAttempts) -> None:
-    """Let the smallest run come to its end, and try it with the default knobs and without each of its faults."""
-    attempts.set_budget(POLISH_BUDGET)
-    _cuts(faults_as_injected)(attempts)
-    if not attempts.original.test.stop_on_violation:
-        _cuts(guided_passes.run_to_its_end)(attempts)
-    # Knobs are reset this late because a low threshold lets a much shorter run fail.
-    with attempts.separate_budget(POLISH_BUDGET):
-        _cuts(lambda hints: default_knobs(hints.run.test))(attempts)
-    _until_stable(_cuts(guided_passes.without_each_fault))(attempts)
-    _cuts(without_rejections)(attempts)
 
 
 def _shorten_walk(attempts: ShrinkAttempts) -> None:
@@ -188,6 +201,14 @@ def _find_churn_excerpt(attempts: ShrinkAttempts, seeds: int) -> None:
             return
         if attempts.try_in_order(churn_windows(attempts.smallest), seed_count // FEW_SEEDS):
             return
+
+
+def _remove_kinds(attempts: ShrinkAttempts, seeds: int) -> None:
+    if not _has_requests(attempts):
+        return
+    with attempts.separate_budget(KINDS_BUDGET):
+        attempts.run_reduction(partial(fewer_fault_kinds, attempts.smallest), seeds)
+        attempts.checkpoint.has_tried_kinds |= attempts.events_left > 0
 
 
 def _halve_faults(attempts: ShrinkAttempts, seeds: int) -> None:

@@ -1,6 +1,6 @@
 """Looks for the smallest test that fails as a run did."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass, replace
 from functools import partial
@@ -19,7 +19,8 @@ from ..time_budget import OutOfTime
 from .attempts import ShrinkAttempts
 from .checkpoint import Checkpoint
 from .failure_hints import hints_of
-from .pass_order import POLISH_BUDGET, ordered_passes, run_final_passes
+from .kind_passes import has_only_required_kinds
+from .pass_order import POLISH_BUDGET, Pass, coarse_passes, ordered_passes, run_final_passes
 from .passes import numbered_faults
 from .weakened_faults import faults_as_injected
 from .workers import Workers
@@ -82,13 +83,12 @@ def shrink(
             on_result(attempt)
         after_attempt()
 
-    extra_seeds = SEEDS_OF_SERVICES if is_service else SEEDS_OF_NODES
     investigation = investigation or Investigation()
     investigation.subject = result
     with closing(Workers(processes if is_costly else 1)) as workers:
         attempts = ShrinkAttempts(investigation, workers, checkpoint or Checkpoint(), show)
         try:
-            is_complete = _run_passes(attempts, 0 if is_costly else extra_seeds)
+            is_complete = _run_passes(attempts, ordered_passes(_extra_seeds(result)))
             run_final_passes(attempts)
         except (KeyboardInterrupt, OutOfTime) as ending:
             return ShrinkResult(
@@ -98,6 +98,17 @@ def shrink(
     # The final passes try the test without each fault, but only if it has explicit requests and the budget lasts.
     is_minimal = smallest is not None and bool(smallest.test.requests) and attempts.events_left > 0
     return ShrinkResult(smallest, len(attempts.checkpoint.tried), minimal=is_minimal, finished=is_complete)
+
+
+@caching_compose_files()
+def shrink_to_required_kinds(result: RunResult, investigation: Investigation) -> RunResult | None:
+    """Shrink only until the run has no kind of fault that its failure does not need. Return None if that fails."""
+    if result.test.trace or resolve(result.test)[1].script:
+        return None
+    investigation.subject = result
+    attempts = ShrinkAttempts(investigation, Workers(), Checkpoint())
+    _run_passes(attempts, coarse_passes(_extra_seeds(result), removes_kinds_first=True))
+    return attempts.smallest if has_only_required_kinds(attempts.smallest, attempts.checkpoint) else None
 
 
 def renumbered(result: RunResult, investigation: Investigation) -> RunResult:
@@ -127,11 +138,17 @@ def _result_of(attempts: ShrinkAttempts) -> RunResult | None:
     return None if size_of(attempts.smallest) > size_of(attempts.original) else attempts.result
 
 
-def _run_passes(attempts: ShrinkAttempts, seeds: int) -> bool:
+def _extra_seeds(result: RunResult) -> int:
+    if runtime_kind_for(result.test).is_expensive:
+        return 0
+    deployment = deploy(resolve(result.test)[0], result.test)
+    return SEEDS_OF_SERVICES if isinstance(deployment.platform, Programs) else SEEDS_OF_NODES
+
+
+def _run_passes(attempts: ShrinkAttempts, passes: Sequence[Pass]) -> bool:
     """Run the remaining passes, and return whether there was time for all."""
     attempts.set_budget(INITIAL_BUDGET)
     attempts.resume()
-    passes = ordered_passes(seeds)
     checkpoint = attempts.checkpoint
     attempts.max_time_share = MAIN_PASSES_TIME_SHARE
     with suppress(OutOfTime):

@@ -34,6 +34,7 @@ from ..storage.run_directory import read_servers, save_key_events, wrap_os_error
 from ..time_budget import OutOfTime
 from .checkpoint import Checkpoint, checkpoint_of
 from .client_impact import find_client_impact
+from .kind_passes import has_only_required_kinds
 from .pass_order import FEW_FAULTS, FEW_REQUESTS
 from .shrinker import MAIN_PASSES_TIME_SHARE, ShrinkResult, shrink, size_of
 
@@ -84,6 +85,7 @@ class StoredRunShrinker:
         plan, location = self._recorded.plan, self._recorded.record.place
         annotations = Annotations(
             minimal=minimal,
+            has_tested_kinds=has_only_required_kinds(self.smallest, self._checkpoint_of_smallest),
             required_fault_count=len(plan.blamed),
             anomaly=anomaly_of(self._recorded),
             location=f"in the original run, {location}" if plan.walk and location else "",

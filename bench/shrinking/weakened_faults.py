@@ -7,7 +7,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from splitbrain.nemesis.family import type_of
+from splitbrain.nemesis.family import Family, type_of
 from splitbrain.nemesis.fault import Fault
 
 from .failure_hints import FailureHints
@@ -25,11 +25,15 @@ def faults_as_injected(hints: FailureHints) -> Candidates:
         effect = effects.get(fault.unit)
         if effect is None or effect.family == fault.family:
             return fault
-        on = ",".join(effect.targets) if names_servers else fault.on
-        cleared = {name: unset for name, unset in UNSET_OPTIONS.items() if not type_of(effect.family).accepts(name)}
-        return replace(fault, family=effect.family, on=on, **cleared)
+        return replace(with_family(fault, effect.family), on=",".join(effect.targets) if names_servers else fault.on)
 
     for names_servers in (False, True):
         schedule = tuple(injected(fault, names_servers) for fault in test.schedule)
         if schedule == test.schedule or (yield replace(test, schedule=schedule)):
             return
+
+
+def with_family(fault: Fault, family: Family) -> Fault:
+    """Change the fault's type, and clear the options that the new type lacks."""
+    cleared = {name: unset for name, unset in UNSET_OPTIONS.items() if not type_of(family).accepts(name)}
+    return replace(fault, family=family, **cleared)

@@ -77,7 +77,10 @@ class ServerLifecycle:
         """Restart the running servers that may refuse requests because of past disk errors."""
         for name in sorted(self.degraded()):
             if self._server_states[name].up:
-                self._disk_errors[name][-1].detail += " (restarted after fault injection)"
+                effects = self._disk_errors[name]
+                last = next((effect for effect in reversed(effects) if effect.count), effects[-1])
+                last.detail += " (restarted after fault injection)"
+                last.restarted = self._time.now
                 self._servers.kill(name, "kill")
                 self._roles.record(self._time.now, name, "")
                 self._start(name)

@@ -20,6 +20,7 @@ ADMIN: Final = "admin"
 
 class AdminOperation(FaultType):
     name = "admin"
+    kind = "admin"
     summary = "the system's own administrative operations, such as a compaction or a leadership transfer"
     count_labels = ("call confirmed", "calls confirmed")
     zero_count_label = "no call confirmed"  # A call with an unknown outcome may have had an effect.

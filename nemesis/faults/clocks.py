@@ -22,6 +22,7 @@ CLOCK_SHAPES: Final[Mapping[str, tuple[int, ...]]] = {"": (-1, 1), "ahead": (1,)
 class ClockSkew(FaultType):
     """`Unit.amounts` has the error of each target's clock."""
 
+    kind = "clock"
     primitive = Primitive.CLOCKS
     groups = (SWARM, "clock")
     former_refusal = "every clock that may go wrong is wrong already"
@@ -139,6 +140,7 @@ class TimeSkip(FaultType):
     """Advances all clocks by `Fault.delay`."""
 
     name = "idle"
+    kind = "clock"
     summary = "time skips ahead for servers and clients, so that long timers expire (simulated programs only)"
     count_labels = ("clock advanced", "clocks advanced")
     primitive = Primitive.TRACER

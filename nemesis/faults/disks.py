@@ -29,6 +29,7 @@ class StorageFault(Termination):
 
 class DiskLoss(StorageFault):
     name = "disk.loss"
+    kind = "disk error"
     summary = "servers are killed and restarted with an empty disk"
     count_labels = ("node killed, its disk lost", "nodes killed, their disks lost")
     primitive = Primitive.DISK_LOSS
@@ -60,6 +61,7 @@ class DiskLoss(StorageFault):
 
 class ReorderedWrites(StorageFault):
     name = "disk.reorder"
+    kind = "power"
     summary = "servers are killed, and an arbitrary subset of their unsynced writes survives"
     count_labels = ("node killed in the middle of its writes", "nodes killed in the middle of their writes")
     primitive = Primitive.PARTIAL_WRITES
@@ -96,6 +98,7 @@ class PowerFailure(Termination):
     """The disk stalls first, while the servers still write. They are killed after `Fault.disk_stall`."""
 
     name = "power"
+    kind = "power"
     summary = "one, some or all servers lose power and their unsynced writes (external programs only)"
     count_labels = ("node lost power", "nodes lost power")
     start_label = "power failure"
@@ -148,6 +151,7 @@ class PowerFailure(Termination):
 
 class Corruption(Termination):
     name = "corruption"
+    kind = "disk error"
     summary = "a server is killed, and one of its files has bits flipped or is truncated (external programs only)"
     count_labels = ("file corrupted", "files corrupted")
     primitive = Primitive.FILES

@@ -20,7 +20,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from random import Random
-from typing import Final
+from typing import Final, Literal, TypeAlias
 
 from msgspec import Struct
 
@@ -35,6 +35,7 @@ from ..fault import NO_TARGET, Effect, Family, Fault, TriggerEvent, Unit
 
 SWARM: Final = "swarm"
 """The group of the default faults, from which each run picks a random subset."""
+FaultKind: TypeAlias = Literal["suspension", "clock", "admin", "disk error", "power", "pause", "kill", "network"]
 
 
 @dataclass(slots=True)  # Not frozen, for speed: every fault builds one.
@@ -102,6 +103,8 @@ class FaultType(ABC):
     """The reason that releases up to 0.12 recorded for every refusal, if they had only one."""
 
     # Properties for reports and verdicts. family.py lists the types that have each of them.
+    kind: FaultKind = "network"
+    """Its coarse category: see fault_kinds.py."""
     disturbs = True
     """Whether it hinders the system. Otherwise it only tests a stronger guarantee."""
     blocks_node = False

@@ -57,6 +57,7 @@ class Upgrade(GracefulRestart):
 
 class MembershipChange(Termination):
     name = "members"
+    kind = "admin"
     summary = "a server is removed from the cluster and later re-added without its data (external programs only)"
     count_labels = ("member removed and added", "members removed and added")
     end_label = ""  # The server joins as a new member, which is no restart.

@@ -69,6 +69,7 @@ class SlowCpu(ResourceFault):
 
 class OpenFileLimit(ResourceFault):
     name = "files.limit"
+    kind = "disk error"
     summary = "servers cannot open any more files or connections"
     count_labels = ("open-file limit lowered", "open-file limits lowered")
     primitive = Primitive.PROCESS_LIMITS
@@ -81,6 +82,7 @@ class OpenFileLimit(ResourceFault):
 class FailingCalls(ResourceFault):
     """The server may refuse requests or exit until its next start on a healthy disk (`ServerLifecycle.degraded`)."""
 
+    kind = "disk error"
     primitive = Primitive.FILES
     groups = ("files",)
     required_fields = ("rate",)

@@ -16,7 +16,7 @@ from ..cluster.state import PRIMARY_ROLES, ClusterState
 from ..cluster.target_selection import select
 from ..fault import BETWEEN_WRITES, Effect, Fault, Unit
 from ..loss import Loss
-from .fault_type import SWARM, FaultType, Injection, Targeting, server_count
+from .fault_type import SWARM, FaultKind, FaultType, Injection, Targeting, server_count
 
 
 class GroupState(NamedTuple):
@@ -162,6 +162,7 @@ class Stop(FaultType):
 
 class Pause(Stop):
     name = "pause"
+    kind = "pause"
     summary = "servers are paused, then resume and handle their queued messages"
     count_labels = ("node paused", "nodes paused")
     end_label = "resume"
@@ -202,6 +203,7 @@ class Pause(Stop):
 class Termination(Stop):
     """Ends a server's processes. It counts against `Tolerance.kill`, unless the type has a separate limit."""
 
+    kind: FaultKind = "kill"
     end_label = "restart"
     predicate = "was killed"
     kills = True

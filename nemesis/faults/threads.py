@@ -13,6 +13,7 @@ from .fault_type import FaultType, Injection, Targeting, server_count
 
 class ThreadSuspension(FaultType):
     name = STALL
+    kind = "suspension"
     summary = "one thread is suspended at a lock or call while the others keep running (simulated programs only)"
     count_labels = ("thread suspended", "threads suspended")
     primitive = Primitive.TRACER

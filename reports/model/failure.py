@@ -21,6 +21,7 @@ from splitbrain.checkers.verdict import Evidence, Validity, Verdict
 from splitbrain.compat import stored_text
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
+from splitbrain.nemesis.fault import Effect
 
 from ..formatting.normalize import normalize_message
 from . import legacy
@@ -209,6 +210,13 @@ def underlying_failure(run: Graded) -> Failure | None:
     """
     failure = failure_of(run)
     return failure and next(inner_failures(run.record.crashes, run.record.findings), failure)
+
+
+def faults_before_failure(run: Graded) -> list[Effect]:
+    """Return the faults that had begun when the failure showed."""
+    failure = failure_of(run)
+    time = run.record.ended_at if failure is None else failure.time
+    return [effect for effect in run.record.effects if effect.started is not None and effect.started <= time]
 
 
 def has_bug_signal(run: Graded) -> bool:

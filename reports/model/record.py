@@ -212,6 +212,17 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
     """The end of the warm-up. Reports do not count earlier operations. 0 without one, and in releases up to 0.11."""
     ignored_errors: tuple[IgnoredError, ...] = ()
     """The servers' uncaught errors that do not count, such as lost connections."""
+    required_kinds: tuple[str, ...] | None = None
+    """In a shrunk run, the kinds of faults without which the failure was lost. None if that was not tested."""
+    exclusion: str = ""
+    """In a shrunk run, the advice on how to declare that the system need not tolerate a required fault."""
+
+    @property
+    def required_kinds_text(self) -> str:
+        """Such as `kill, network (by kind)`. Empty if unknown, or if the `story` names each required fault."""
+        if not self.required_kinds or (self.story and self.story.needs):
+            return ""
+        return f"{', '.join(self.required_kinds)} (by kind)"
 
     @property
     def is_complete(self) -> bool:

@@ -70,13 +70,17 @@ def details(
 
 
 def location_lines(record: "RunRecord") -> Iterator[Line]:
-    """Yield the results of reruns: the failure's location, and whether a broken invariant can affect clients."""
+    """Yield the results of reruns: the failure's location and needs, and whether clients can see it."""
     if record.place:
         from ..metrics.crash_points import location_label
 
         label = location_label(record.effects)
         if record.story is None or label not in dict(record.story.conclusions):
             yield Line(f"{label}: {sanitize_text(record.place, 1_000)}", "strong")
+    if record.required_kinds_text:
+        yield Line(f"Required faults: {record.required_kinds_text}", "strong")
+    if record.exclusion:
+        yield Line(record.exclusion, "dim")
     if record.carried_on:  # The result of searching for a client-visible violation after a broken invariant.
         yield Line(record.carried_on, "dim")
 

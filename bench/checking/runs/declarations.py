@@ -3,17 +3,26 @@
 It is always complete, because a `Tolerance` with only one field would replace the default, and so turn off all kills.
 """
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict, replace
+from typing import Final
 
-from splitbrain.nemesis.family import type_of
-from splitbrain.nemesis.fault import Fault
-from splitbrain.systems.system import Tolerance, deployment_of
+from splitbrain.nemesis.family import FILE_ERRORS, type_of
+from splitbrain.nemesis.fault import Effect, Fault
+from splitbrain.systems.system import System, Tolerance, deployment_of
 from splitbrain.systems.traits import has_verified_declaration
 
 from ...definition import catalogue
 from ...definition.test import Test
 from .run_metrics import RunMetrics
+
+EXCLUSIONS: Final[Sequence[tuple[Sequence[str], str, Mapping[str, object]]]] = (
+    (FILE_ERRORS, "disk errors", {"disk_errors": False}),
+    (["clock.jump"], "clock jumps", {"jump": 0, "clock_jumps": False}),
+    (["power"], "power failures", {"power": 0}),
+    (["kill"], "kills", {"kill": 0, "power": 0, "disk_errors": False}),
+)
+"""The fault types that systems often do not promise to survive, the most demanding first, and the excluding fields."""
 
 
 def declaration_with(test: Test, **changes: object) -> str:
@@ -34,14 +43,7 @@ def declaration_with(test: Test, **changes: object) -> str:
 def enabling_advice(run: RunMetrics, fault: Fault) -> str:
     """Name the declaration that allows a refused fault. Return "" if it is allowed, or the user has none to edit."""
     test, fault_type = run.test, type_of(fault.family)
-    if (
-        catalogue.bundled(test.system)
-        or test.beyond_tolerance
-        or has_verified_declaration(run.system)
-        or run.system.cluster
-    ):
-        return ""
-    if catalogue.is_simulated_compose_file(test.system, test.world):
+    if not _is_editable(test, run.system):
         return ""
     groups = deployment_of(run.system, test.servers, test.bug, test.options).groups
     # The declared model, because a mode may have narrowed that of the run.
@@ -53,6 +55,24 @@ def enabling_advice(run: RunMetrics, fault: Fault) -> str:
         return ""
     missing = {field: least for field, least in fault_type.enabled_by if not getattr(tolerances[0], field)}
     return f"to allow {fault.family}, declare `{declaration_with(test, **missing)}`" if missing else ""
+
+
+def excluding_advice(test: Test, system: System, required: Iterable[Effect]) -> str:
+    """Name the declaration that excludes one of a failure's required faults, or return ""."""
+    families = {effect.family for effect in required if effect.count}
+    if system.database is None or not _is_editable(test, system):
+        return ""
+    for excluded, label, changes in EXCLUSIONS:
+        if families.intersection(excluded):
+            return f"If the system does not promise to survive {label}, declare `{declaration_with(test, **changes)}`"
+    return ""
+
+
+def _is_editable(test: Test, system: System) -> bool:
+    """Whether the user has a `Tolerance` to edit, and the test obeys it."""
+    if catalogue.bundled(test.system) or test.beyond_tolerance or has_verified_declaration(system) or system.cluster:
+        return False
+    return not catalogue.is_simulated_compose_file(test.system, test.world)
 
 
 def _call(fields: Mapping[str, object], changes: Mapping[str, object]) -> str:

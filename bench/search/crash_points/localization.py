@@ -18,13 +18,13 @@ from msgspec.structs import replace
 
 from splitbrain.nemesis.fault import Effect
 from splitbrain.nemesis.plan import Move
-from splitbrain.reports.model.failure import failure_of
+from splitbrain.reports.model.failure import failure_of, faults_before_failure
 
 from ...investigation import Investigation
 from ...pipeline.run import RunResult
 from ...runner.replay_command import command
 from ...runner.run_record import with_location
-from ..risky_settings import SKIPPED_TIME, aim_of, faults_before_failure, with_aim
+from ..risky_settings import SKIPPED_TIME, aim_of, with_aim
 
 Reproducer = Callable[..., RunResult | None]
 """Reruns the test with changes to its aim, and returns the run if it reproduces the failure."""

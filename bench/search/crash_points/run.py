@@ -9,7 +9,7 @@ from collections.abc import Collection
 from msgspec.structs import replace
 
 from splitbrain.errors import ContractError, UsageError
-from splitbrain.reports.model.failure import failure_of
+from splitbrain.reports.model.failure import failure_of, faults_before_failure
 from splitbrain.reports.model.pass_rule import permits_pass
 
 from ...checking.decision import Explanation
@@ -24,7 +24,6 @@ from ..risky_settings import (
     Risk,
     aim_of,
     assess_risk,
-    faults_before_failure,
     with_skip_counted,
 )
 from ..search_run import SearchRun, Witness

@@ -94,6 +94,10 @@ class RunView:
         # `place` is the crash point or race location. The trace's conclusions may already have it.
         if record.place and all(field.value != record.place for field in fields):
             fields.append(Field(location_label(record.effects), record.place))
+        if record.required_kinds_text:
+            fields.append(Field("Required faults", record.required_kinds_text))
+        if record.exclusion:
+            fields.append(Field("Declaration", record.exclusion))
         return fields
 
     @cached_property

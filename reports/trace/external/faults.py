@@ -39,6 +39,7 @@ class InjectedFault(Span):
     location: FaultLocation | None = None
     is_localized: bool = False
     losses: tuple[Loss, ...] = field(default=(), compare=False)
+    restarted: int | None = None
 
     @property
     def injected(self) -> int:
@@ -88,7 +89,11 @@ def injected_faults(
         fault = InjectedFault(span.unit, span.family, start, span.stop, span.targets, span.detail, start - span.start)
         if effect := effects_by_id.get(span.unit):
             fault = replace(
-                fault, location=effect.place, is_localized=effect.unit in localized_ids, losses=effect.losses
+                fault,
+                location=effect.place,
+                is_localized=effect.unit in localized_ids,
+                losses=effect.losses,
+                restarted=effect.restarted,
             )
             # The history is written before the damage or an operation's outcome is known.
             with_outcome = replace(fault, detail=effect.detail)
@@ -107,7 +112,7 @@ def fault_ends(faults: Sequence[InjectedFault]) -> dict[InjectedFault, list[Ref]
             holder = _last_holder(fault, server, stops[index + 1 :])
             last_holders[fault].append(holder)
             released_servers[holder].add(server)
-    return {
+    ends = {
         fault: [
             Ref(ending_fault.stop, "fault end", FaultEnd(ending_fault, tuple(sorted(released_servers[ending_fault]))))
             for ending_fault in dict.fromkeys(last_holders[fault] or [fault])
@@ -115,6 +120,10 @@ def fault_ends(faults: Sequence[InjectedFault]) -> dict[InjectedFault, list[Ref]
         ]
         for fault in faults
     }
+    for fault in faults:
+        if fault.restarted is not None:
+            ends[fault].append(Ref(fault.restarted, "fault end", FaultEnd(fault, fault.targets)))
+    return ends
 
 
 def start_event(fault: InjectedFault) -> Event:
@@ -134,6 +143,8 @@ def end_event(end: FaultEnd, time: int) -> Event:
     fault, servers = end
     if fault.family == "stall":
         text = f"end of suspension after {duration(time - fault.start)}"
+    elif servers and fault.restarted is not None:
+        text = f"restart {' '.join(servers)} after its disk errors"
     elif servers and (label := FAMILIES[fault.family].end_label):
         text = f"{label} {' '.join(servers)}"
     else:

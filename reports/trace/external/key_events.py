@@ -294,7 +294,7 @@ def _calls_around(observed: ExternalTimeline, kill: InjectedFault, server: str) 
 
 
 def _recoveries(observed: ExternalTimeline, faults: dict[InjectedFault, KeyEventReason]) -> Selected:
-    """Select the ends of blocking faults.
+    """Select the ends of blocking faults, and the restarts after disk errors.
 
     An end gets the rank of its fault, so that no output shows activity on a server that still appears to be stopped.
     In quorum churn, a partition that the next one replaces needs no end.
@@ -302,7 +302,7 @@ def _recoveries(observed: ExternalTimeline, faults: dict[InjectedFault, KeyEvent
     partition_starts = {fault.start for fault in faults if fault.family == "partition"}
     for fault, reason in faults.items():
         is_replaced = observed.is_scripted and fault.family == "partition" and fault.stop in partition_starts
-        if fault.family in BLOCKING and not is_replaced:
+        if (fault.family in BLOCKING or fault.restarted is not None) and not is_replaced:
             yield from ((end, KeyEventReason("end of a fault", reason.rank)) for end in observed.fault_ends[fault])
 
 

@@ -300,6 +300,11 @@ def test_an_old_fault_is_shown_if_it_changed_the_data_or_the_responding_server(
     assert bool(main_rows_before(run_with_recent_faults(family, server, **effect), 11)) == is_shown
 
 
+def test_the_restart_after_disk_errors_is_shown() -> None:
+    run = run_with_recent_faults("files.full", "n1", restarted=900 * MS)
+    assert any("restart n1 after its disk errors" in row for row in main_rows_before(run, 901))
+
+
 def test_the_restart_of_the_server_that_acknowledged_the_missed_write_is_shown() -> None:
     run = run_with_recent_faults("pause", "n2")
     run.fault("kill", "n1", 210, 220)

@@ -50,7 +50,7 @@ def _recorded(run: FinishedRun) -> Iterator[tuple[object, ...]]:
     for each in run.history.nemesis:
         yield from (("fault", each.time, each.unit), ("nemesis", each.time))
     # A heal is logged once the servers are ready again, but each fault records when the heal ended it.
-    yield from (("nemesis", effect.stopped) for effect in run.effects)
+    yield from (("nemesis", time) for effect in run.effects for time in (effect.stopped, effect.restarted))
     yield from (("fault", time, effect.unit) for effect, time in run.power_failures)
     heals = (each.time for each in run.history.nemesis if each.what == "heal")  # A heal cuts disk stalls short.
     yield from (("fault", time, effect.unit) for time in heals for effect, due in run.power_failures if time < due)
