@@ -1,18 +1,17 @@
 """Runs a campaign's jobs, stores their results and shows the progress. Each `--resume` starts another such session.
 
-1. Rerun the failures of earlier campaign runs, to see whether they are fixed.
+1. Rerun the failures of earlier campaign runs, and confirm the fixes of those that no longer fail.
 2. Run the planned tests. The tally puts equal failures in one *bucket*, and keeps the simplest runs as its *examples*.
-   Then localize the postponed failures, save one passing run of each system that did not fail, and print the table.
-3. Rerun the examples' faults with other seeds, to measure how often they fail, unless the tests fail often enough.
-4. Save and shrink the examples.
+   Then diagnose the postponed failures, save one passing run of each system that did not fail, and print the table.
+3. Save and shrink the examples.
 
-Planned jobs are numbered from 0, and the reruns of steps 1 and 3 have negative numbers. A job sends an *early* row as
+Planned jobs are numbered from 0, and the reruns of step 1 have negative numbers. A job sends an *early* row as
 soon as it fails, and a final row after analyzing the failure. If that analysis hits a different failure, this is a
 *secondary failure* (`row.others`).
 """
 
 import time
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from math import inf
 from pathlib import Path
@@ -32,25 +31,28 @@ from splitbrain.support.interrupts import INTERRUPTS
 
 from ..checking.decision import Explanation, Observed, decide
 from ..runtimes.registry import runtime_kind_for
+from ..search.search_run import LOCALIZATION_SECONDS
 from ..secondary_failures import PARTIAL_WORKLOAD_WARNING
 from ..storage.file_names import RERUNS
 from ..storage.run_directory import LOGS, run_path
 from .execution.early_verdicts import EarlyVerdicts, early_sentence, is_certain, logs_notice
 from .execution.job import OUT_OF_TIME, Job
-from .execution.loop import Executor, run_jobs
+from .execution.loop import TICK_SECONDS, Executor, run_jobs
 from .execution.postponed_failures import PostponedFailures
 from .execution.row import RerunRow, ResultRow
 from .execution.search_jobs import SearchJobs
 from .execution.store import RowWriter, holding_path, read_rows
 from .grouping.examples import ExampleSaver, move_example, remove_replaced_examples
-from .grouping.signature import FailureSignature
+from .grouping.signature import FailureSignature, requirement_of
 from .output import terminal
 from .screen import ProgressLine, Screen
 from .tracking.campaign_run import CampaignRun
 from .tracking.reruns import RerunJobs
 
-RERUN_TIME_FRACTION: Final = 0.25
-"""The fraction of the remaining time for a localization, or for rerunning examples with other seeds."""
+RERUN_TIME_FRACTION: Final = 0.5
+"""The fraction of a campaign's time for the reruns of earlier failures."""
+DIAGNOSIS_TIME_FRACTION: Final = 0.25
+"""The fraction of the remaining time for one job of a postponed failure."""
 
 
 class CampaignSession:
@@ -76,6 +78,9 @@ class CampaignSession:
         self._tally = tally = campaign_run.tally
         self._reruns = RerunJobs(campaign_run)
         self._postponed = PostponedFailures()
+        self._may_postpone = True
+        self._has_requirements = any(map(requirement_of, campaign_run.metadata.known))
+        """Whether the required faults of a violation can decide the exit code."""
         self._shown_logs: set[int] = set()
         self._done = set[int]()
         self.inputs: dict[str, str] = {}  # the hashes of the project files that runs have read
@@ -122,19 +127,17 @@ class CampaignSession:
         try:
             # Defer Ctrl-C to the polling callbacks, so that every stored row is also counted.
             with INTERRUPTS.deferred():
-                self._run_reruns("rerunning earlier failures", executor, self._reruns.examples, None)
-                self._run_reruns(
-                    "trying earlier failures with other seeds", executor, self._reruns.other_seeds, self._seconds_left()
-                )
+                self._run_reruns("rerunning earlier failures", executor, self._reruns.examples())
+                self._run_reruns("confirming fixes", executor, self._reruns.confirmations())
                 run_jobs(self._tests(), executor, self._on_result, self._may_start_test, self._planned, self._is_ready)
                 self._search.save()
                 self._tests_ended = self.seconds
-                self._localize_postponed(executor)
+                self._diagnose_postponed(executor)
+                self._may_postpone = False
                 self._save_passing_examples(executor)
                 with suppress(OSError):  # A closed pipe must not keep the failures from being saved.
                     self.show_table()
                 if self._saver.examples:
-                    self._run_reruns("measuring failure rates", executor, self._measurements, self._seconds_left())
                     self._save_examples(executor)
                 self._saver.remove_held_runs()
         except KeyboardInterrupt:
@@ -197,66 +200,75 @@ class CampaignSession:
         self._jobs[job.number] = job
         return job
 
-    def _with_time_limit(self, localization: Job) -> Job:
+    def _with_time_limit(self, job: Job) -> Job:
         left = self._seconds_left()
-        return localization if left is None else replace(localization, wall_seconds=RERUN_TIME_FRACTION * max(1, left))
+        if left is None or (job.kinds_seconds and self._has_requirements):
+            return job
+        return replace(job, wall_seconds=DIAGNOSIS_TIME_FRACTION * max(1, left))
 
-    def _localize_postponed(self, executor: Executor) -> None:
-        """Localize the postponed failures as far as the time allows, and count all of them."""
-        jobs = self._postponed.remaining_jobs()
+    def _diagnose_postponed(self, executor: Executor, deadline: float = inf) -> None:
+        """Run the jobs of the postponed failures as far as the time allows, and count all of them."""
+        total = len(self._postponed.rows)
 
         def progress() -> str:
-            done = len(jobs) - len(self._postponed.rows)
-            return terminal.step_progress("locating failures", done, len(jobs), self.seconds, self._seconds_left())
+            done = total - len(self._postponed.rows)
+            return terminal.step_progress("diagnosing failures", done, total, self.seconds, self._seconds_left())
 
         def has_time() -> bool:
             self._poll(progress)
             left = self._seconds_left()
             # The job first repeats its run, and the failure must still be saved afterwards.
             needed = 3 * min((row.seconds for row in self._postponed.rows), default=0)
-            return self._postponed.has_time and (left is None or left > needed)
+            fits = self.seconds < deadline and (left is None or left > needed)
+            return self._has_requirements or (self._postponed.has_time and fits)
 
-        run_jobs(jobs, executor, self._on_result, has_time, self._with_time_limit)
+        while (jobs := self._postponed.remaining_jobs()) and has_time():  # A localization may lead to a second job.
+            run_jobs(jobs, executor, self._on_result, has_time, self._with_time_limit)
         self._count_postponed()
 
     def _count_postponed(self) -> None:
         with INTERRUPTS.deferred():
-            for row in self._postponed.abandon():
-                try:
-                    self._count_test(row)
-                except RunDirectoryError as error:
-                    self.problem = str(error)
+            while rows := self._postponed.abandon():  # Counting a row may postpone its secondary failures.
+                for row in rows:
+                    try:
+                        self._count_run(row)
+                    except RunDirectoryError as error:
+                        self.problem = str(error)
 
-    def _measurements(self) -> list[Job]:
-        return [job for job in self._reruns.measurements() if self._saver.has_optional_reruns(job)]
-
-    def _run_reruns(
-        self, step: str, executor: Executor, next_round: Callable[[], list[Job]], seconds_left: float | None
-    ) -> None:
-        """Run rounds of reruns until one is empty, or `RERUN_TIME_FRACTION` of `seconds_left` is used."""
-        deadline = inf if seconds_left is None else self.seconds + RERUN_TIME_FRACTION * seconds_left
-        earlier_reruns = len(self._campaign_run.reruns)
-        planned = 0
+    def _run_reruns(self, step: str, executor: Executor, jobs: Sequence[Job]) -> None:
+        """Run the jobs until the campaign has used `RERUN_TIME_FRACTION` of its time."""
+        if not jobs:
+            return
+        deadline = inf if self._plan.seconds is None else RERUN_TIME_FRACTION * self._plan.seconds
+        finished: list[int] = []
 
         def progress() -> str:
-            return terminal.step_progress(
-                step, len(self._campaign_run.reruns) - earlier_reruns, planned, self.seconds, self._seconds_left()
-            )
+            return terminal.step_progress(step, len(finished), len(jobs), self.seconds, self._seconds_left())
 
         def has_time() -> bool:
             self._poll(progress)
             return self.seconds < deadline
 
-        while has_time() and (jobs := next_round()):
-            planned = len(self._campaign_run.reruns) - earlier_reruns + len(jobs)
-            run_jobs(map(self._with_storage, jobs), executor, self._on_rerun_result, has_time)
+        def with_deadline(job: Job) -> Job:
+            return job if deadline == inf else replace(job, wall_seconds=max(TICK_SECONDS, deadline - self.seconds))
+
+        def on_result(row: ResultRow) -> None:
+            finished.append(row.number)
+            self._count_unless_postponed(self._reruns.as_rerun_row(row))
+
+        run_jobs(map(self._with_storage, jobs), executor, on_result, has_time, with_deadline)
+        self._diagnose_postponed(executor, deadline)
 
     def _show_early(self, row: ResultRow) -> None:
         """Report a search run's failure immediately, because its reruns can take minutes."""
-        announcement = row.system, row.origin or row.unconfirmed_failure, is_certain(row)
         is_first_run = row.number >= 0 and row.number not in self._done  # Saving an example repeats its number.
-        has_reruns = row.plan and not row.requests  # A dense walk is not localized.
-        if has_reruns and is_first_run and not self._is_counted(row) and announcement not in self._announced:
+        if is_first_run and row.plan and not row.requests:  # A dense walk is not localized.
+            self._announce(row)
+
+    def _announce(self, row: ResultRow) -> None:
+        """Print a failure that is not counted yet, unless a similar one has been printed."""
+        announcement = row.system, row.origin or row.unconfirmed_failure, is_certain(row)
+        if not self._is_counted(row) and announcement not in self._announced:
             self._announced.add(announcement)
             self._screen.announce(f"{self._tally.name_of(row.system)}: {early_sentence(row)}")
             self._show_logs(row)
@@ -278,18 +290,11 @@ class CampaignSession:
             self._count_postponed()
             for row in self._early.unfinished():
                 if row.number >= 0 and row.number not in self._done:
-                    self._count_test(row)
-
-    def _on_rerun_result(self, row: ResultRow) -> None:
-        rerun = self._reruns.as_rerun_row(row)
-        self._count_rerun(rerun)
-        self._count_secondary_failures(row.others or ())
-        if rerun.purpose == "measure":  # It measures the failure rate of the example whose job number is `of`.
-            self._handle_secondary_failures(int(rerun.of), [rerun])
+                    self._count_run(row)
 
     def _on_result(self, row: ResultRow) -> None:
         if row.number in self._postponed:
-            self._count_test(self._postponed.finish(row))
+            self._on_diagnosis(row)
             return
         self._search.on_result(row)
         job = self._jobs[row.number]
@@ -297,7 +302,45 @@ class CampaignSession:
         if localizes and self._postponed.postpone(job, row):
             self._early.discard(row)
         else:
+            self._count_unless_postponed(row)
+
+    def _on_diagnosis(self, result: ResultRow) -> None:
+        if self._postponed.finds_kinds(result.number):
+            row = self._postponed.finish(result)
+            self._count_run(row)
+            self._handle_secondary_failures(result.others or (), must_count=self._tally.is_known(row))
+        else:
+            self._count_unless_postponed(self._postponed.finish(result))
+
+    def _count_unless_postponed(self, row: ResultRow) -> None:
+        """Count a run, unless a job should first find the kinds of faults that its consistency violation needs."""
+        if not self._needs_kinds(row):
+            self._count_run(row)
+            return
+        seconds = LOCALIZATION_SECONDS if self._has_requirements else self._saver.shrink_seconds
+        job = replace(self._plan.job_of(row), coverage=False, kinds_seconds=min(LOCALIZATION_SECONDS, seconds))
+        if not self._postponed.postpone_for_kinds(job, row, is_needed=self._has_requirements):
+            self._count_run(row)
+            return
+        self._early.discard(row)
+        if runtime_kind_for(job.test).is_expensive:
+            self._announce(row)
+
+    def _needs_kinds(self, row: ResultRow) -> bool:
+        if row.fault_kinds is UNSET or not self._may_postpone or "partial-workload" in row.doubts:
+            return False
+        if self._tally.is_known(row) or self._plan.job_of(row).is_real_time:
+            return False
+        is_optional_work = self._saver.shrink_seconds > 0 and not self._campaign_run.repeats_example(row)
+        return self._has_requirements or is_optional_work
+
+    def _count_run(self, row: ResultRow) -> None:
+        if isinstance(row, RerunRow):
+            with RowWriter(self._campaign_run.directory, RERUNS) as store:
+                self._count(store, row)
+        else:
             self._count_test(row)
+        self._count_secondary_failures(row.others or ())
 
     def _count_test(self, row: ResultRow) -> None:
         self._done.add(row.number)
@@ -311,17 +354,16 @@ class CampaignSession:
         examples = (example.number for bucket in self._tally.buckets.values() for example in bucket.examples)
         if row.number not in examples:
             rmtree(holding_path(self._campaign_run.directory, row.number), ignore_errors=True)
-        self._count_secondary_failures(row.others or ())
 
-    def _handle_secondary_failures(self, example_number: int, reruns: Iterable[RerunRow]) -> None:
-        """Count or print the different failures in an example's reruns.
+    def _handle_secondary_failures(self, reruns: Iterable[RerunRow], *, must_count: bool) -> None:
+        """Count or print the different failures in a run's reruns. They are usually the run's own bug again.
 
         A shrink attempt that had only some of the requests ("partial-workload") counts as an unconfirmed failure.
         """
         for row in reruns:
             announcement = row.system, row.origin, True  # True: the failure is certain.
             is_partial = "partial-workload" in row.doubts
-            if self._needs_own_group(row, example_number):
+            if must_count and self._is_new_failure(row):
                 self._count_secondary_failures([_with_partial_workload(row) if is_partial else row])
             elif row.found_by and self._is_new_failure(row) and announcement not in self._announced:
                 self._announced.add(announcement)
@@ -329,25 +371,18 @@ class CampaignSession:
                 doubt = f" ({PARTIAL_WORKLOAD_WARNING})" if is_partial else ""
                 self._screen.show([Line(f"Not counted: a rerun of {name} also found: {anomaly_name(row.name)}{doubt}")])
 
-    def _needs_own_group(self, rerun: RerunRow, example_number: int) -> bool:
-        """Return whether to count a rerun, although a new failure in it is usually the example's bug again.
-
-        It counts if the example is known or has no definite failure, because the campaign would otherwise not fail.
-        """
+    def _lets_campaign_pass(self, example_number: int) -> bool:
+        """Return whether an example is known or has no definite failure. Other failures of its reruns must count."""
         buckets = self._tally.buckets.values()
         own_buckets = [bucket for bucket in buckets if example_number in (run.number for run in bucket.examples)]
-        return self._is_new_failure(rerun) and any(bucket.known or not bucket.failed for bucket in own_buckets)
+        return any(bucket.known or not bucket.failed for bucket in own_buckets)
 
     def _is_new_failure(self, row: ResultRow) -> bool:
         return not (row.is_discardable or self._is_counted(row))
 
     def _count_secondary_failures(self, rows: Iterable[RerunRow]) -> None:
         for row in rows:
-            self._count_rerun(self._reruns.as_secondary_failure(row))
-
-    def _count_rerun(self, row: RerunRow) -> None:
-        with RowWriter(self._campaign_run.directory, RERUNS) as store:
-            self._count(store, row)
+            self._count_unless_postponed(self._reruns.as_secondary_failure(replace(row, others=UNSET)))
 
     def _count(self, store: RowWriter, row: ResultRow) -> None:
         """Count and store a row, and announce it if it is the first of its bucket. Delete files that are not kept."""
@@ -355,7 +390,7 @@ class CampaignSession:
         if row.directory and not is_kept:
             rmtree(row.directory, ignore_errors=True)
         saved_name = Path(row.directory).name if row.directory and is_kept else ""
-        row = self._tally.with_new_failure_first(row)
+        row = self._campaign_run.with_assumed_kinds(self._tally.with_new_failure_first(row))
         row = replace(row, at=round(self.seconds, 3), directory=saved_name, others=UNSET, further_failures=UNSET)
         self._early.discard(row)
         new_bucket = self._campaign_run.add(row)
@@ -409,9 +444,10 @@ class CampaignSession:
         def on_result(row: ResultRow) -> None:
             # Saving reruns the example, so this run may itself have failed in a different way.
             rerun = RerunRow(**asdict(row), of="", purpose="second", test=tests[row.number])
-            if not self._needs_own_group(rerun, row.number):
+            must_count = self._lets_campaign_pass(row.number)
+            if not (must_count and self._is_new_failure(rerun)):
                 move_example(row, directories[row.number])
-            self._handle_secondary_failures(row.number, [rerun, *(row.others or ())])
+            self._handle_secondary_failures([rerun, *(row.others or ())], must_count=must_count)
             if row.number in to_shrink:
                 to_shrink.remove(row.number)
                 # `shrinking` is unset if the job was aborted. Its sentence then says why.
@@ -471,7 +507,7 @@ class CampaignSession:
 
     @property
     def saving_seconds(self) -> float:
-        """The part of `seconds` spent after the tests, on measuring, saving and shrinking examples."""
+        """The part of `seconds` spent after the tests, on diagnosing, saving and shrinking examples."""
         return 0.0 if self._tests_ended is None else self.seconds - self._tests_ended
 
     @property

@@ -14,6 +14,7 @@ from typing import Final
 import click
 
 from splitbrain.errors import UsageError
+from splitbrain.nemesis.fault_kinds import FAULT_KINDS
 from splitbrain.reports.formatting.text import printable
 from splitbrain.reports.terminal.brief import command_line
 from splitbrain.reports.terminal.line import Line
@@ -23,6 +24,7 @@ from splitbrain.systems.running.names import public
 from ..campaign.execution.plan import CampaignPlan
 from ..campaign.execution.pool import Limits
 from ..campaign.grouping.examples import stored_at
+from ..campaign.grouping.signature import requirement_of
 from ..campaign.grouping.tally import Tally
 from ..campaign.orchestration import CampaignResult, CampaignSettings, run_campaign
 from ..campaign.output import terminal
@@ -275,6 +277,9 @@ def _default_name(what: tuple[str, ...]) -> str:
 def _near_misses(known: tuple[str, ...], triage: Triage) -> Iterator[str]:
     """Yield a note for each unused `known` entry that nearly matches a failure group."""
     unused = {*known} - {group.full_name for group in triage.failure_db.failure_groups}
+    for entry in sorted(unused):
+        if "(requires " in entry and not requirement_of(entry) and triage.tally.failures:
+            yield f'"{entry}" in `known` does not end with a kind of fault: use one of {", ".join(FAULT_KINDS)}'
     for group in triage.failure_groups:
         if group.known:
             continue

@@ -37,7 +37,8 @@ def absent_document(absent: UnseenFailure) -> Document:
     }
     failures, runs = group.frequency
     counts = {"count_before": failures, "runs_before": runs, "looked": group.passes_since_seen}
-    return {**names, "status": absent.status, "gone": absent.status == "gone", "last_seen": group.last_seen, **counts}
+    status = {"status": absent.status, "gone": absent.status == "gone", "symptom_recurs": absent.symptom_recurs}
+    return {**names, **status, "required_kinds": group.examples[0].kinds, "last_seen": group.last_seen, **counts}
 
 
 def _group_document(group: FailureGroup, locate_run: Callable[[ResultRow], Path | None]) -> Document:
@@ -52,6 +53,7 @@ def _group_document(group: FailureGroup, locate_run: Callable[[ResultRow], Path 
         "known": group.known,
         "shrunk": example.is_shrunk,
         "needs_faults": example.required_fault_types,
+        "required_kinds": group.required_kinds,
         "ends_in": example.function or None,
         "examples": [
             {"seed": row.seed, "reason": row.sentence, "run": path_of(locate_run(row)), "replay": row.command}

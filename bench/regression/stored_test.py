@@ -33,7 +33,7 @@ from ..search.strategies import controls_of
 from ..secondary_failures import may_lack_requests
 from ..verdict_guard import VerdictGuard
 from .needs import further_chances, unmet_need
-from .variations import lost_sites, retargeted_runs, variations
+from .variations import lost_sites, retargeted_runs, sites_hit, variations
 
 SEARCH_AGAIN: Final = "search again with --until-failure"
 
@@ -46,11 +46,15 @@ class StoredFailure:
         matches: Recognizes the failure.
         related_test: The test before shrinking for a shrunk one, and the reverse.
         needs: The `RunCounts.needs` of the failed run, such as `admin.compact`.
+        sets_aside: Recognizes a variation that has failed for another bug. It then counts neither way.
+        on_set_aside: Receives such a run, which the caller must report.
     """
 
     matches: Callable[[Failure], bool]
     related_test: Test | None = None
     needs: Sequence[str] = ()
+    sets_aside: Callable[[RunResult], bool] = lambda _: False
+    on_set_aside: Callable[[RunResult], None] = lambda _: None
 
 
 @dataclass(frozen=True)
@@ -109,20 +113,27 @@ def run_stored(
         return _assess_alone(first)
 
     def run_variation(variation: Test) -> RunResult:
-        number = len(passed) + 1
+        number = len(passed) + set_aside_count + 1
         progress = on_variation(number, max(number, expected_count))
         return run_controlled(variation, partial(run, progress=progress), runs_dir)
 
     expected_count = _variation_count(first.test, failure) if failure else 0
     passed: list[RunResult] = []
+    set_aside_count = 0
     for result in _further_runs(first, failure, run_variation):
-        if not permits_pass(result.record):
+        if permits_pass(result.record):
+            passed.append(result)
+        elif failure and failure.sets_aside(result) and not result.was_stopped:
+            failure.on_set_aside(_with_doubt(result, failure))
+            set_aside_count += 1
+        else:
             return Assessment("failed", _with_doubt(result, failure), variations=passed)
-        passed.append(result)
+    if set_aside_count > len(passed):
+        return Assessment("inconclusive", first, "most variations of this test have other failures", passed)
 
     lost = lost_sites(first)
     lost_trigger = f"no server reaches {lost[0]!r} anymore" if lost else ""
-    has_other_trigger = any(effect.place for result in (first, *passed) for effect in result.record.effects)
+    has_other_trigger = any(map(sites_hit, (first, *passed)))
     problem = "" if has_other_trigger else lost_trigger
     if problem := problem or unmet_need([first, *passed], failure.needs if failure else ()):
         return Assessment(

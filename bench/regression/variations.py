@@ -50,7 +50,7 @@ class Counts(NamedTuple):
 PYTHON_COUNTS: Final = Counts(shrunk=128, unshrunk=24, dense=3)
 EXTERNAL_COUNTS: Final = Counts(shrunk=16, unshrunk=6, dense=0)
 FIRST_SEED: Final = 2_000_000
-"""Far from the seeds of searches, and of a campaign's reruns."""
+"""Far from the seeds of searches."""
 SCALES: Final = (0.7, 2.0)
 """The range of the factors by which times are rescaled."""
 GOLDEN_RATIO: Final = (1 + 5**0.5) / 2
@@ -69,7 +69,15 @@ def lost_sites(result: RunResult) -> list[str]:
     """Return the crash or suspension points that the test targets but this run did not hit."""
     targeted = [*filter(None, map(_site_of, result.test.schedule if result.test.requests else ()))]
     targeted += result.plan.blamed
-    return list(Counter(targeted) - Counter(_sites_hit(result)))
+    return list(Counter(targeted) - Counter(sites_hit(result)))
+
+
+def sites_hit(result: RunResult) -> list[str]:
+    """Return the points at which faults began. A fault on another server than its trigger's has no `place`."""
+    triggers = {fault.unit: _site_of(fault) for fault in result.test.schedule}
+    effects = (effect for effect in result.record.effects if effect.place or effect.count)
+    sites = (effect.place.site if effect.place else triggers.get(effect.unit) for effect in effects)
+    return [site for site in sites if site]
 
 
 def retargeted_runs(result: RunResult, run: Run) -> Iterator[RunResult]:
@@ -149,13 +157,9 @@ def _at_all_crash_points(test: Test, run: Run) -> Iterator[RunResult]:
         )
         result = run(replace(retargeted, seed=test.seed + offset))
         yield result
-        if tried.keys() >= {*_sites_hit(result)}:
+        if tried.keys() >= {*sites_hit(result)}:
             return
-        tried.update(_sites_hit(result))
-
-
-def _sites_hit(result: RunResult) -> list[str]:
-    return [each.place.site for each in result.record.effects if each.place]
+        tried.update(sites_hit(result))
 
 
 def _site_of(fault: Fault) -> str:

@@ -4,8 +4,8 @@ The stored strategy names are "aimed" (crash-point injection), "walk" (quorum ch
 "hot" (a hot key), "narrow" and "combined" (walks), and "drawn" (random faults).
 """
 
-from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from splitbrain.nemesis.fault import Effect
 from splitbrain.nemesis.injection.packet_count import PacketCount
@@ -76,9 +76,8 @@ def plan_kind(plan: Plan) -> PlanKind:
     return resolve(PLAN_KINDS[name].import_path)() if name in PLAN_KINDS else PlanKind()
 
 
-def strategy_name(plan: Plan | Mapping[str, Any] | None) -> RunKind:
-    """The strategy of a plan, or of its stored form."""
+def strategy_name(plan: Plan | None) -> RunKind:
     for name, (field, _) in PLAN_KINDS.items():
-        if plan.get(field) if isinstance(plan, Mapping) else getattr(plan, field, None):
+        if getattr(plan, field, None):
             return name
     return "drawn"

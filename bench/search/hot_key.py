@@ -4,7 +4,6 @@ This finds the bugs that need no failover, but two reads during one write. In a 
 write back, the first read finds the new value at one replica, and the second then asks only the others.
 """
 
-from collections.abc import Mapping
 from typing import Any
 
 from msgspec.structs import replace
@@ -50,9 +49,6 @@ class HotKey(SearchStrategy):
 
     def plan_run(self, test: Test, state: SearchState) -> PlannedRun:
         return PlannedRun(with_hot_key(test), SearchCost("hot"))
-
-    def replan(self, test: Test, stored_plan: Mapping[str, Any]) -> Test:
-        return with_hot_key(test)
 
 
 def with_hot_key(test: Test) -> Test:

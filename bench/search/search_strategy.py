@@ -1,9 +1,8 @@
 """The interface between a search and its strategies. strategies.py has their table."""
 
 from abc import ABC, abstractmethod
-from collections.abc import Collection, Mapping
+from collections.abc import Collection
 from dataclasses import dataclass
-from typing import Any
 
 from splitbrain.reports.metrics.search_cost import SearchCost
 
@@ -54,7 +53,3 @@ class SearchStrategy(ABC):
     @abstractmethod
     def plan_run(self, test: Test, state: SearchState) -> PlannedRun:
         """Plan a run from the test with its seed."""
-
-    def replan(self, test: Test, stored_plan: Mapping[str, Any]) -> Test:
-        """The test with a fresh plan like a stored one, which may no longer fit the system's code."""
-        return test

@@ -224,7 +224,7 @@ class Campaign:
 
     def _is_known(self, row: ResultRow) -> bool:
         systems = (row.system, self.labels.names.get(row.system, row.system))
-        return is_known(FailureSignature.of(row), row.name, systems, self.labels.known)
+        return is_known(FailureSignature.of(row), row.name, systems, self.labels.known, row.required_kinds or ())
 
 
 class RunIndex:

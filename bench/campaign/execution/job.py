@@ -3,7 +3,7 @@
 1. Run the test, after its short run if it has one. If it fails (`found_by` names the failed checks), report
    that at once: later steps can take minutes.
 2. If a search chose the faults, *localize* the failure: rerun with fewer faults, to find its crash point or race.
-3. Shrink the failure, if the job asks for that.
+3. Shrink the failure, or find the kinds of faults that it needs, if the job asks for that.
 4. Summarize the full `RunResult` as a `ResultRow`, which is small enough to send and store.
 
 An `Investigation` performs the reruns of steps 2 and 3, and collects those that fail in a different way.
@@ -24,17 +24,28 @@ from msgspec.structs import asdict, replace
 from splitbrain.checkers.checker import Budget
 from splitbrain.compat.crash_wording import released_wording
 from splitbrain.errors import ContractError
+from splitbrain.nemesis.fault import Effect
+from splitbrain.nemesis.fault_kinds import kinds_of
 from splitbrain.reports.formatting.labels import verdict_label
 from splitbrain.reports.formatting.normalize import normalize_message
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.handlers import HandlerCoverage
 from splitbrain.reports.metrics.search_cost import SearchCost
-from splitbrain.reports.model.failure import cause, cause_formerly, failure_of_crash, failures_of, underlying_failure
+from splitbrain.reports.model.failure import (
+    cause,
+    cause_formerly,
+    failure_of_crash,
+    failures_of,
+    faults_before_failure,
+    underlying_failure,
+)
+from splitbrain.reports.model.origin import Origin
 from splitbrain.reports.model.pass_rule import permits_pass
 from splitbrain.reports.model.record import Crash
 from splitbrain.support.processor_time import processor_time
 from splitbrain.support.tracebacks import line_of
 
+from ...checking.runs.declarations import excluding_advice
 from ...checking.runs.inconclusive import TRY_OTHER_SEEDS
 from ...definition.catalogue import caching_compose_files, declared_name
 from ...definition.choices import with_choices
@@ -45,6 +56,7 @@ from ...investigation import Investigation
 from ...pipeline.run import Progress, Recording, RunResult, run, store
 from ...pipeline.run_settings import Annotations
 from ...regression.stored_test import run_controlled
+from ...runner.preparation import resolve
 from ...runner.replay_command import command, replay_command
 from ...runtimes.crashes.crash import message_with_line, origin_of
 from ...runtimes.registry import runtime_kind_for
@@ -53,8 +65,9 @@ from ...search.knob_choice import with_knobs, without_knobs
 from ...search.run_coverage import coverage_of
 from ...search.search_run import SearchRun
 from ...search.strategies import search_run_of
-from ...time_budget import TimeBudget
+from ...time_budget import OutOfTime, TimeBudget
 from ...verdict_guard import VerdictGuard
+from .confirmation import TIME_LIMIT_FACTOR, Confirmation, FailureToConfirm, confirm
 from .row import ERROR, NOT_STARTED, Arcs, FailureFields, RerunRow, ResultRow
 
 OUT_OF_TIME: Final = "the campaign ran out of time"
@@ -105,6 +118,15 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
     """A short run that comes first. It replaces `test` if it fails, and is otherwise only announced."""
     skips_diagnosis: bool | msgspec.UnsetType = msgspec.UNSET
     """Whether a failure of external programs gets only the reruns that decide its verdict and record its trace."""
+    kinds_seconds: float | msgspec.UnsetType = msgspec.UNSET
+    """The CPU time limit for finding the `required_kinds` of its failure."""
+    confirms: FailureToConfirm | msgspec.UnsetType = msgspec.UNSET
+    """An earlier failure of `test`. The job then also runs variations, to confirm that it is gone."""
+
+    def time_limit(self, run_seconds: float) -> float:
+        """Return the job's CPU time limit, given that of one run."""
+        factor = TIME_LIMIT_FACTOR if self.confirms else 1
+        return factor * run_seconds + self.shrink_seconds + (self.kinds_seconds or 0)
 
     @property
     def diagnoses(self) -> bool:
@@ -163,12 +185,15 @@ class _JobRunner:
         self._handlers: HandlerCoverage | None = None  # of all its runs, including those that the search discards
         self._search_run: SearchRun | None = None
         self._investigation = Investigation(progress=progress, budget=Budget(*job.budget))
+        self._confirmation: Confirmation | None = None
+        self._set_aside: dict[Origin | None, RunResult] = {}  # a confirmation's first run with each other failure
 
     def execute(self, on_result: Callable[[RunResult], None] | None) -> ResultRow:
         """Run, localize and shrink. Once the run has failed, an error in a later step only adds a note."""
         job = self._job
         shrink_note = ""
         other_failures: list[RunResult] = []
+        required_faults = None
         # After a failure, the guard suppresses exceptions and Ctrl-C, and describes them in its `notes`.
         guard = VerdictGuard("locating and tracing the failure", self._has_failed)
         try:
@@ -177,6 +202,8 @@ class _JobRunner:
                 self._result = result
                 if job.shrink_seconds:
                     shrink_note = _shrink(job, result, time.monotonic() - self._start_monotonic, self._investigation)
+                elif job.kinds_seconds and result.found_by:
+                    required_faults = _required_faults(job, result, self._investigation)
         except ContractError as error:
             return self._timed(_startup_error_row(self._job_as_run(), error))
         assert self._result is not None
@@ -184,6 +211,7 @@ class _JobRunner:
             other_failures = self._investigation.other_failures(self._result, self._result.directory)
         if self._search_run is not None:
             other_failures += self._search_run.unconfirmed
+        other_failures += self._set_aside.values()
 
         result = changed(
             self._result,
@@ -197,6 +225,9 @@ class _JobRunner:
             others=tuple(_secondary_failure_row(self._job_as_run(), other) for other in other_failures)
             or msgspec.UNSET,
         )
+        if required_faults is not None:
+            exclusion = excluding_advice(result.test, resolve(result.test)[0], required_faults)
+            row = replace(row, required_kinds=kinds_of(required_faults), exclusion=exclusion or msgspec.UNSET)
         return replace(row, shrinking="; ".join(guard.notes) or shrink_note) if job.shrink_seconds else row
 
     def _run_and_localize(self) -> RunResult:
@@ -204,6 +235,8 @@ class _JobRunner:
             self._run_short_test(self._job.short_test)
         job = self._job
         runs_dir = Path(job.runs_dir) if job.runs_dir else None
+        if isinstance(job.confirms, FailureToConfirm):
+            return self._confirm(job.confirms, runs_dir)
         if not job.localizes:
             run_test = partial(self._run, directory=job.directory, on_result=self._on_verdict)
             return run_controlled(job.test, run_test, runs_dir) if job.is_stored else run_test(job.test)
@@ -221,6 +254,33 @@ class _JobRunner:
             search.guess_location()
         search.save(self._rerun_and_save)
         return search.result
+
+    def _confirm(self, failure: FailureToConfirm, runs_dir: Path | None) -> RunResult:
+        """Return the test's run, or else the variation that still has the failure."""
+        test = self._job.test
+        time_budget = TimeBudget(wall_seconds=self._job.wall_seconds or inf)
+        recorded: list[RunResult] = []
+
+        def run_first(test: Test) -> RunResult:
+            recorded.append(self._run(test, None))
+            return recorded[-1]
+
+        def on_variation(number: int, total: int) -> Callable[[Progress], None] | None:
+            time_budget.require(0)
+            show = self._progress
+            return show and (lambda update: show(update.within(f"variation {number} of {total}")))
+
+        def set_aside(result: RunResult) -> None:
+            other = underlying_failure(result)
+            self._set_aside.setdefault(other.origin if other else None, result)
+
+        try:
+            assessment = confirm(test, failure, run_first, runs_dir, on_variation, set_aside)
+        except OutOfTime:
+            self._confirmation = Confirmation("out of time")
+            return recorded[0]
+        self._confirmation = Confirmation.of(assessment, failure)
+        return assessment.result
 
     def _run_short_test(self, test: Test) -> None:
         """Announce the run's verdict, or else make it the job's run."""
@@ -306,6 +366,8 @@ class _JobRunner:
         self._add_handlers(result.handlers)
         self._add_handlers(search.handlers if search else None)
         row = replace(row, handlers=self._handlers or msgspec.UNSET)
+        if self._confirmation:
+            row = replace(row, confirmation=self._confirmation, variation=result.test)
         if job.effort:
             row = replace(row, effort=search.effort if search else replace(job.effort, work=work_of(result)))
         return self._timed(row)
@@ -377,6 +439,15 @@ def _shrink(job: Job, result: RunResult, elapsed_seconds: float, investigation: 
     return OUT_OF_TIME if seconds_left < job.shrink_seconds else f"--shrink-time {job.shrink_seconds:g}s is too short"
 
 
+def _required_faults(job: Job, result: RunResult, investigation: Investigation) -> list[Effect] | None:
+    """Return the faults of a run with only the kinds that the failure needs, or None if none was found."""
+    from ...shrinking.shrinker import shrink_to_required_kinds  # Most jobs do not need this import.
+
+    investigation.time_budget = TimeBudget(job.kinds_seconds or inf, job.wall_seconds or inf)
+    smallest = shrink_to_required_kinds(result, investigation)
+    return None if smallest is None else faults_before_failure(smallest)
+
+
 def row_without_result(job: Job, grade: str, sentence: str) -> ResultRow:
     """Build the row of a job that produced no run result."""
     test = job.test
@@ -421,6 +492,8 @@ def _row(job: Job, result: RunResult, sites: RunCoverage | None) -> ResultRow:
     row = row_without_result(job, record.grade, record.sentence.replace(TRY_OTHER_SEEDS, ""))
     if failure := underlying_failure(result):
         row = row.named_after(FailureFields.of(failure))
+        if failure.kind == "answer":
+            row = replace(row, fault_kinds=kinds_of(faults_before_failure(result)))
     return replace(
         row,
         options=result.test.options,

@@ -222,7 +222,7 @@ class Pool:
     def _enforce_limits(self, worker: "_Worker") -> ResultRow | None:
         """If the job exceeds a limit, kill its worker and return its row."""
         job = worker.job
-        limit = self._limits.seconds + job.shrink_seconds
+        limit = job.time_limit(self._limits.seconds)
         elapsed = time.monotonic() - worker.started_at
         if job.is_real_time:
             has_timed_out = elapsed > limit + job.test.time / SECOND

@@ -7,6 +7,7 @@ from msgspec.structs import asdict, replace
 
 from splitbrain.compat import stored_text
 from splitbrain.nemesis.cluster.suspension_points import STALL
+from splitbrain.nemesis.fault_kinds import FAULT_KINDS
 from splitbrain.nemesis.injection.point_kinds import kind_of
 from splitbrain.nemesis.plan import Plan
 from splitbrain.reports.formatting.text import variant
@@ -22,9 +23,10 @@ from splitbrain.reports.model.record import Doubt, Grade
 from splitbrain.reports.model.run_counts import RunCounts, after_warm_up
 
 from ...definition.choices import with_choices
-from ...definition.recorded_walk import with_walk
+from ...definition.recorded_walk import is_reduced, with_walk
 from ...definition.test import Requests, Test
 from ...exit_codes import exit_code_for
+from .confirmation import Confirmation
 
 VERSION: Final = 1
 """The format version. Later versions may add fields, but never change the meaning of existing ones."""
@@ -43,6 +45,9 @@ error, or Ctrl-C came before there was a run to check.
 INCONCLUSIVE: Final = ("unknown", "vacuous", "inert")
 """The verdicts of runs that finished normally, but neither passed nor failed."""
 
+SLOW_EXAMPLE_SECONDS: Final = 120
+"""The CPU time from which a job is a poor example, even if it has few operations."""
+
 Arcs: TypeAlias = dict[str, list[tuple[int, int]]]
 """The executed line transitions of each file, as (from, to) pairs in the format of coverage.py."""
 
@@ -50,9 +55,8 @@ RerunPurpose: TypeAlias = Literal["example", "plan", "test", "measure", "second"
 """The purpose of a rerun.
 
 - example: a stored example with its original seed.
-- plan: the example's fault schedule with another seed.
-- test: a current test, as a substitute for an example that no longer tests for the failure.
-- measure: a fault schedule with another seed, to estimate its failure rate.
+- plan: the confirmation that an example is fixed. Up to release 0.12, its fault schedule with another seed.
+- test, measure: runs of releases up to 0.12, which estimated failure rates.
 - second: a rerun that failed differently from the original run.
 """
 
@@ -159,6 +163,22 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
     """The message handlers of Python nodes. A stored row omits the entries of its system's earlier rows."""
     requests: Requests | msgspec.UnsetType = msgspec.UNSET
     """The requests that belong to `plan`, if the run repeats a dense walk."""
+    fault_kinds: tuple[str, ...] | msgspec.UnsetType = msgspec.UNSET
+    """Only for a consistency violation: the kinds of faults that had an effect before it."""
+    required_kinds: tuple[str, ...] | msgspec.UnsetType = msgspec.UNSET
+    """Those of them that reruns have shown to be required."""
+    exclusion: str | msgspec.UnsetType = msgspec.UNSET
+    """The `RunRecord.exclusion` for these."""
+    assumed_kinds: tuple[str, ...] | msgspec.UnsetType = msgspec.UNSET
+    """Without `required_kinds`, the required kinds of the failure group that the run has joined."""
+    confirmation: Confirmation | msgspec.UnsetType = msgspec.UNSET
+    variation: Test | msgspec.UnsetType = msgspec.UNSET
+    """The test of the run, if a confirmation has ended with another test than its job's. It is not stored."""
+
+    @property
+    def group_kinds(self) -> tuple[str, ...] | None:
+        """The kinds of faults by which the run is grouped, or None if it has none."""
+        return next((kinds for kinds in (self.required_kinds, self.assumed_kinds) if kinds is not msgspec.UNSET), None)
 
     def named_after(self, failure: FailureFields) -> Self:
         return replace(self, formerly="", **asdict(failure))
@@ -255,12 +275,16 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
         return self.grade in INCONCLUSIVE and not permits_pass(self)
 
     @property
-    def cost(self) -> tuple[bool, int, int, int]:
+    def cost(self) -> tuple[bool, int, int, int, int]:
         """A sort key that puts the simplest of several similar failures first.
 
-        In a campaign, only real-time runs have a directory. They sort last, because they cannot be shrunk.
+        In a campaign, only real-time runs have a directory. They sort last, because they cannot be shrunk, and so
+        do runs that take minutes to trace. The fewer kinds of faults a run is known to need, the more surely it belongs
+        to its group.
         """
-        return bool(self.directory), self.operations, self.faults_hit, self.seed
+        is_last = bool(self.directory) or self.cpu > SLOW_EXAMPLE_SECONDS
+        kind_count = len(FAULT_KINDS if self.required_kinds is msgspec.UNSET else self.required_kinds)
+        return is_last, kind_count, self.operations, self.faults_hit, self.seed
 
 
 class RerunRow(ResultRow, frozen=True, kw_only=True):
@@ -276,8 +300,7 @@ class RerunRow(ResultRow, frozen=True, kw_only=True):
         return super().is_discardable or (self.grade == NOT_STARTED and self.purpose in ("example", "plan", "test"))
 
     @property
-    def is_conclusive_pass(self) -> bool:
-        """Whether the rerun passed, and also hit every crash or suspension point of its example's failure."""
-        required = self.test.plan.blamed if self.test.plan else ()
-        reached = self.sites.tried + self.sites.stalled if self.sites else ()
-        return self.passed and set(required) <= set(reached)
+    def cost(self) -> tuple[bool, int, int, int, int]:
+        """A shrunk test sorts last too. As an example, it would lose the original test that a confirmation needs."""
+        is_last, kind_count, operations, faults, seed = super().cost
+        return is_last or is_reduced(self.test), kind_count, operations, faults, seed

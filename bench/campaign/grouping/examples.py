@@ -7,7 +7,7 @@ A system that did not fail gets one *passing example* instead, whose report show
 """
 
 import shutil
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from math import ceil
@@ -37,8 +37,6 @@ PASS_COST_FACTOR: Final = 2
 """The corresponding factor for saving a passing example, which is not traced."""
 SHRINK_COST_FACTOR: Final = 60
 """The corresponding factor for shrinking."""
-MEASURE_COST_FACTOR: Final = 8
-"""The corresponding factor for rerunning its fault schedule with other seeds."""
 MAX_RESERVED_FRACTION: Final = 0.5
 """The largest fraction of a campaign's time that is reserved for this work."""
 
@@ -71,23 +69,26 @@ class ExampleSaver:
     def pending_jobs(self) -> tuple[list[Job], list[Job]]:
         """Return the jobs that must run, and those that run only if time remains.
 
-        The first list saves and shrinks one run per anomaly or crash point, such as a stale read seen by `get`. The
-        second does so for its other signatures, such as a stale read seen by `cas`, and then saves further examples.
+        The first list saves and shrinks one run per crash point, set of required faults or anomaly, such as a stale
+        read seen by `get`. The second does so for its other signatures, such as a stale read seen by `cas`, and then
+        saves further examples.
         """
         required = list[Job]()
         same_anomaly = list[Job]()
         further_examples = list[Job]()
-        seen_anomalies = set()
+        seen_anomalies = set[Hashable]()
+        seen_origins = set[Hashable]()
         for bucket in self.tally.sorted():
-            anomaly = (
-                bucket.signature.system,
-                bucket.signature.bug,
-                bucket.signature.crash_points or anomaly_of(bucket),
-            )
+            signature = bucket.signature
+            has_cause = signature.crash_points or signature.kinds is not None
+            anomaly = signature.key if has_cause else (signature.system, signature.bug, anomaly_of(bucket))
             simplest, *rest = bucket.examples
             jobs = same_anomaly if anomaly in seen_anomalies else required
-            jobs.extend(self._job(simplest, shrink=bucket.failed))
+            # Required faults already relate these buckets, so their examples need not be shrunk for that.
+            is_related = signature.kinds is not None and (anomaly, signature.origin) in seen_origins
+            jobs.extend(self._job(simplest, shrink=bucket.failed and not is_related))
             seen_anomalies.add(anomaly)
+            seen_origins.add((anomaly, signature.origin))
             further_examples += [job for row in rest for job in self._job(row, shrink=False)]
         return required, [*filter(self.has_optional_reruns, same_anomaly + further_examples)]
 
@@ -134,7 +135,7 @@ class ExampleSaver:
             (self.directory / HELD).rmdir()
 
     def _rerun_seconds(self, examples: Sequence[ResultRow]) -> float:
-        """Estimate the time to measure, save and shrink the examples of one bucket."""
+        """Estimate the time to save and shrink the examples of one bucket."""
         row = examples[0]
         job = self.plan.job_of(row)
         if job.is_real_time:
@@ -144,7 +145,7 @@ class ExampleSaver:
         saving = SAVE_COST_FACTOR * row.seconds * len(examples)
         if row.exit_code != INVALID:
             return saving
-        return saving + MEASURE_COST_FACTOR * row.seconds + min(SHRINK_COST_FACTOR * row.seconds, self.shrink_seconds)
+        return saving + min(SHRINK_COST_FACTOR * row.seconds, self.shrink_seconds)
 
     def _passes_to_rerun(self) -> list[ResultRow]:
         failing = {each.signature.system for each in self.tally.buckets.values() if each.failed and not each.known}

@@ -15,9 +15,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, TypeVar
 
+from msgspec import UNSET
+
 from splitbrain.checkers.models.model import UNNAMED
 from splitbrain.checkers.models.stale_or_lost import LOST, STALE, UNDECIDED
 from splitbrain.nemesis.family import Family, type_of
+from splitbrain.nemesis.fault_kinds import distinguishing, provides
 from splitbrain.reports.formatting.labels import group_name
 from splitbrain.reports.model.origin import CRASH, LIVENESS, Origin
 
@@ -40,6 +43,17 @@ class Part:
 
     bucket: SignatureBucket
     explanation: Explanation
+
+    @property
+    def kinds(self) -> tuple[str, ...] | None:
+        """The kinds of faults that a consistency violation needs, or None.
+
+        Its shrunk example knows them best, but does not overrule what the reruns of other runs have shown.
+        """
+        row, results = self.explanation.row, self.explanation.results
+        of_example = results.record.required_kinds if results and row.fault_kinds is not UNSET else None
+        has_other_evidence = row.required_kinds is not UNSET and self.bucket.count + self.bucket.rerun_count > 1
+        return self.bucket.signature.kinds if of_example is None or has_other_evidence else of_example
 
 
 @dataclass(frozen=True)
@@ -79,6 +93,19 @@ class FailureGroup:
     @property
     def explanation(self) -> Explanation:
         return self.parts[0].explanation
+
+    @property
+    def required_kinds(self) -> tuple[str, ...] | None:
+        """The kinds of faults that all its consistency violations need, or None if unknown."""
+        return _common_kinds(self.parts)
+
+    @property
+    def exclusion(self) -> str:
+        """The advice on how to declare that the system need not tolerate a required fault, or ""."""
+        results = self.explanation.results
+        if results and results.record.required_kinds is not None:
+            return results.record.exclusion
+        return next((row.exclusion for row in self.examples if row.exclusion), "")
 
     @property
     def examples(self) -> list[ResultRow]:
@@ -144,7 +171,7 @@ def failure_groups_of(tally: Tally, locate_run: RunLocator) -> list[FailureGroup
     ]
     groups: list[list[Part]] = []
     # Parts are compared with a group's first one, so start with known required faults, and then with frequent parts.
-    parts.sort(key=lambda part: (part.explanation.required_fault_types is None, -part.bucket.count))
+    parts.sort(key=lambda part: (part.kinds is None, part.explanation.required_fault_types is None, -part.bucket.count))
     for part in parts:
         matching = next((others for others in groups if belongs_to(part, others)), None)
         if matching is None:
@@ -152,19 +179,25 @@ def failure_groups_of(tally: Tally, locate_run: RunLocator) -> list[FailureGroup
         else:
             matching.append(part)
     for group in groups:
-        group.sort(key=lambda part: VAGUENESS.get(part.bucket.name, 0))
+        group.sort(key=lambda part: (VAGUENESS.get(part.bucket.name, 0), not part.explanation.is_shrunk))
     return sorted((FailureGroup(tuple(each)) for each in groups), key=_rank)
 
 
 def belongs_to(part: Part, others: Sequence[Part]) -> bool:
     """Return whether `part` appears to have the same cause as `others`, which are the parts of one group.
 
-    Once shrinking has found the faults that the part requires, the end of its trace is compared, but only with the
-    group's first part. Otherwise an unshrunk part could link two parts whose traces end differently. Without that
-    information, it is enough that some part has the same anomaly.
+    Violations of one checker belong together if they need the same kinds of faults. For other failures, the ends of
+    their traces are compared once they are shrunk, but only with the group's first part. Otherwise an unshrunk part
+    could link two parts whose traces end differently. Without any of that, the same anomaly is enough.
     """
     if _merge_key(part.bucket) != _merge_key(others[0].bucket):
         return False
+    required = None if part.bucket.signature.crash_points else _common_kinds(others)
+    if required is not None:
+        if part.kinds is not None:
+            is_same_checker = part.bucket.signature.origin.finder == others[0].bucket.signature.origin.finder
+            return is_same_checker and distinguishing(part.kinds) == distinguishing(others[0].kinds or ())
+        return provides(part.bucket.common_kinds, required) and any(_show_same_anomaly(part, each) for each in others)
     if {LOST, STALE} <= {each.bucket.signature.origin.reason for each in (part, *others)}:
         return False  # A lost write must not hide behind a stale read.
     if part.bucket.signature.crash_points:
@@ -181,6 +214,11 @@ def anomaly_of(bucket: SignatureBucket) -> Origin:
         return Origin(origin.finder, bucket.name)  # Runs such as timeouts have only a message to compare.
     # Which operation a stuck system fails to serve first is a matter of chance.
     return Origin(LIVENESS) if origin.finder == LIVENESS else origin
+
+
+def _common_kinds(parts: Sequence[Part]) -> tuple[str, ...] | None:
+    known = [part.kinds for part in parts if part.kinds is not None]
+    return tuple(kind for kind in known[0] if all(provides(each, [kind]) for each in known)) if known else None
 
 
 def _merge_key(bucket: SignatureBucket) -> tuple[object, ...]:

@@ -8,22 +8,28 @@ One failure has several descriptions:
     name      "stale read"
 
 Users list accepted failures as `known` patterns, such as "raft: stale*". A pattern may use any of these texts, in the
-wording of any release, so `is_known` tries all of them.
+wording of any release, so `is_known` tries all of them. "raft: stale* (requires power)" also names a kind of fault.
 """
 
-from collections.abc import Hashable, Iterable, Sequence
+import re
+from collections.abc import Collection, Hashable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
+from typing import Final
 
 from splitbrain.checkers.models.stale_or_lost import LOST, MAYBE_STALE, STALE, UNDECIDED, VANISHED
 from splitbrain.compat import stored_text
 from splitbrain.compat.former_causes import former_causes
+from splitbrain.nemesis.fault_kinds import FAULT_KINDS, distinguishing
 from splitbrain.reports.formatting.labels import group_name
 from splitbrain.reports.model import legacy
 from splitbrain.reports.model.failure import crash_name
 from splitbrain.reports.model.origin import Origin
 
 from ..execution.row import INCONCLUSIVE, ResultRow
+
+REQUIREMENT: Final = re.compile(rf" \(requires ({'|'.join(FAULT_KINDS)})\)$")
+"""The optional end of a `known` pattern."""
 
 
 @dataclass(frozen=True)
@@ -40,25 +46,33 @@ class FailureSignature:
     crash_points: str = ""
     cause: str = field(default="", compare=False)  # the same as text, such as "linearizable: stale read, of get"
     formerly: str = field(default="", compare=False)  # the `cause` in earlier releases, if the anomaly was renamed
+    kinds: tuple[str, ...] | None = field(default=None, compare=False)
+    """The kinds of faults that a consistency violation needs, if known."""
+    distinguishing_kinds: frozenset[str] | None = field(init=False)
+
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "distinguishing_kinds", None if self.kinds is None else distinguishing(self.kinds))
 
     @classmethod
     def of(cls, row: ResultRow) -> "FailureSignature":
         # Rows of releases up to 0.7 have no origin, so it is parsed from their text.
         origin = row.group_origin or legacy.origin_of(row.cause, row.sentence, row.found_by)
         operation = row.failed_operation if row.group_origin else stored_text.operation_of(row.cause)
-        return cls(row.system, row.bug, origin, operation, row.crash_points, row.cause, row.formerly)
+        return cls(row.system, row.bug, origin, operation, row.crash_points, row.cause, row.formerly, row.group_kinds)
 
     @property
     def key(self) -> Hashable:
-        """Equal for the same bug in two campaigns. If a failure has a crash point, nothing else matters."""
+        """Equal for the same bug in two campaigns. A crash point identifies it best, and then its required faults."""
+        if self.kinds is not None and not self.crash_points:
+            return self.system, self.bug, self.origin.finder, self.distinguishing_kinds
         return self.system, self.bug, self.crash_points or self.origin.across_versions
 
     @property
     def keys(self) -> set[Hashable]:
-        """The key, the key in earlier releases, and the texts by which a history without origins may know this."""
+        """The key, and those of a stored group that lacks fault kinds, today's origins or any origin."""
         texts = () if self.crash_points else self.wordings
-        former_key = replace(self, origin=self.former_origin).key
-        return {self.key, former_key, *((self.system, self.bug, "text", text) for text in texts)}
+        plain_keys = (replace(self, origin=origin, kinds=None).key for origin in (self.origin, self.former_origin))
+        return {self.key, *plain_keys, *((self.system, self.bug, "text", text) for text in texts)}
 
     @property
     def former_origin(self) -> Origin:
@@ -73,8 +87,17 @@ class FailureSignature:
         return [*versions, *map(stored_text.title, versions)]
 
 
-def is_known(signature: FailureSignature, name: str, systems: Iterable[str], patterns: Sequence[str]) -> bool:
+def is_known(
+    signature: FailureSignature,
+    name: str,
+    systems: Iterable[str],
+    patterns: Sequence[str],
+    required_kinds: Collection[str] = (),
+) -> bool:
     """Return whether a glob pattern matches any text for this failure. `systems` are the names of its system."""
+    # An entry for kills must not hide a bug that needs a disk error and then a kill.
+    kinds = distinguishing(required_kinds) or required_kinds
+    patterns = [REQUIREMENT.sub("", each) for each in patterns if requirement_of(each) in ("", *kinds)]
     if not patterns:
         return False
     if signature.origin.reason == LOST and legacy.origin_of(signature.formerly).reason in MAYBE_STALE:
@@ -97,6 +120,12 @@ def is_known(signature: FailureSignature, name: str, systems: Iterable[str], pat
     return any(
         candidate == pattern or fnmatchcase(candidate, pattern) for candidate in candidates for pattern in patterns
     )
+
+
+def requirement_of(pattern: str) -> str:
+    """Return the kind of fault that a `known` pattern names, or ""."""
+    match = REQUIREMENT.search(pattern)
+    return match[1] if match else ""
 
 
 def _missed_write_names(signature: FailureSignature, name: str) -> list[str]:

@@ -15,6 +15,7 @@ from typing import Final, NamedTuple
 from msgspec import UNSET, UnsetType
 from msgspec.structs import replace
 
+from splitbrain.nemesis.fault_kinds import FAULT_KINDS, provides
 from splitbrain.reports.formatting.labels import verdict_name
 from splitbrain.reports.formatting.normalize import normalize_message
 from splitbrain.reports.formatting.text import pluralize, sanitize_text
@@ -82,6 +83,8 @@ class SignatureBucket:
     """The same, by the test's index in the plan."""
     common_fault_types: frozenset[str] = frozenset()
     """The fault types that had an effect in every one of these runs."""
+    common_kinds: frozenset[str] = frozenset(FAULT_KINDS)
+    """The `fault_kinds` that every one of them provides."""
 
     @property
     def name(self) -> str:
@@ -213,7 +216,10 @@ class Tally:
         """Like `add`, for a rerun. One that merely tested too little gets no bucket."""
         self.elapsed_seconds = max(self.elapsed_seconds, row.at)
         self._add_handlers(row)
-        self.rerun_counts[{VALID: "passed", INVALID: "failed"}.get(row.exit_code, "inconclusive")] += 1
+        if row.confirmation and row.confirmation.passes:
+            self.rerun_counts["passed"] += row.confirmation.passes
+        if not (row.confirmation and row.is_discardable):
+            self.rerun_counts[{VALID: "passed", INVALID: "failed"}.get(row.exit_code, "inconclusive")] += 1
         return None if row.is_discardable else self._add_to_bucket(row, is_test=False)
 
     def with_new_failure_first(self, row: ResultRow) -> ResultRow:
@@ -221,7 +227,21 @@ class Tally:
         if not row.further_failures:
             return row
         candidates = (row, *map(row.named_after, row.further_failures))
-        return next((candidate for candidate in candidates if not self._is_known(candidate)), row)
+        return next((candidate for candidate in candidates if not self.is_known(candidate)), row)
+
+    def is_known(self, row: ResultRow) -> bool:
+        if "checker-error" in row.doubts:  # The run was not checked, so it may have any other failure.
+            return False
+        systems = row.system, self._names.get(row.system, row.system)
+        names = (row.name, row.unconfirmed_failure) if row.unconfirmed_failure else (row.name,)
+        signature = FailureSignature.of(row)
+        return any(is_known(signature, name, systems, self._known, row.required_kinds or ()) for name in names)
+
+    def update_age(self, bucket: SignatureBucket) -> None:
+        """Compare the bucket with the earlier campaign runs. Their keys change when a fix is confirmed."""
+        if self._earlier_keys is not None:
+            bucket.is_old = any(key in self._earlier_keys for key in bucket.signature.keys)
+            bucket.new = not bucket.is_old
 
     def result(self, command: Command) -> CommandResult:
         """The result of a command that made these runs. Each test includes all workloads that its search chose."""
@@ -365,13 +385,6 @@ class Tally:
         else:
             self._handlers[row.system] = row.handlers | self._handlers.get(row.system, HandlerCoverage())
 
-    def _is_known(self, row: ResultRow) -> bool:
-        if "checker-error" in row.doubts:  # The run was not checked, so it may have any other failure.
-            return False
-        systems = row.system, self._names.get(row.system, row.system)
-        names = (row.name, row.unconfirmed_failure) if row.unconfirmed_failure else (row.name,)
-        return any(is_known(FailureSignature.of(row), name, systems, self._known) for name in names)
-
     def _configuration_of(self, row: ResultRow) -> tuple[int, ConfigurationKey]:
         """Return the plan index and the configuration of a row's test."""
         index = row.number % (len(self._variants) or 1)  # The plan runs its tests round-robin.
@@ -383,14 +396,13 @@ class Tally:
         signature = FailureSignature.of(row)
         index, configuration = self._configuration_of(row)
         fault_types = frozenset(row.tested.episodes if row.tested else ())  # the fault types that had an effect
-        known = self._is_known(row)
+        known = self.is_known(row)
         is_new_bucket = (signature, known) not in self.buckets
         if is_new_bucket:
-            is_old = self._earlier_keys is not None and any(each in self._earlier_keys for each in signature.keys)
-            new = self._earlier_keys is not None and not is_old
             self.buckets[signature, known] = SignatureBucket(
-                signature, self.name_of(row.system), new=new, is_old=is_old, known=known, common_fault_types=fault_types
+                signature, self.name_of(row.system), known=known, common_fault_types=fault_types
             )
+            self.update_age(self.buckets[signature, known])
 
         bucket = self.buckets[signature, known]
         planned_runs = 1 if is_test else 0  # Adding 0 for a rerun still records its test as a key.
@@ -399,6 +411,7 @@ class Tally:
         bucket.configurations[configuration] += planned_runs
         bucket.tests[index] += planned_runs
         bucket.common_fault_types &= fault_types
+        bucket.common_kinds = frozenset(kind for kind in bucket.common_kinds if provides(row.fault_kinds or (), [kind]))
         # Keep the simplest runs as examples, without duplicates: a rerun may repeat one of them.
         if not row.command or all(_run_of(row) != _run_of(each) for each in bucket.examples):
             insort(bucket.examples, row, key=lambda each: each.cost)

@@ -158,6 +158,7 @@ def _details(plan: CampaignPlan, group: FailureGroup, unfinished: str) -> Iterat
     yield "Workload", ", ".join(sorted({kind.workload for kind in group.configurations}))
     yield "Location", group.explanation.location
     yield "Also seen as", "; ".join(group.other_names)
+    yield "Declaration", group.exclusion
     if group.rerun_count:
         yield "Failed reruns", f"{group.rerun_count:,}"
     if not required_faults_text(group) and (common := labelled_faults(group)):

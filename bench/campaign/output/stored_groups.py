@@ -74,5 +74,5 @@ def _read_example(directory: Path, _modified: int) -> SavedExample:
     results = minimized or original
     if results is None or results.violation is None:
         return SavedExample()
-    faults = fault_list(required_faults(results, is_shrunk=bool(minimized)))
+    faults = fault_list(required_faults(results, is_shrunk=bool(minimized))) or results.record.required_kinds_text
     return SavedExample(results.violation.title, faults, short_command_label(original.record if original else None))

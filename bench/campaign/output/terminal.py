@@ -206,11 +206,16 @@ def _absence_line(absent: UnseenFailure) -> Line:
     group = absent.tracked
     failures, runs = group.frequency
     name = f"{group.full_name} ({group.options})" if group.options else group.full_name
+    if kinds := group.examples[0].kinds:
+        name += f", which requires {' and '.join(kinds)}"
     text = f"{status_name(absent.status)}: {sanitize_text(name, 400)}; failed {failures:,} of {number_of(runs, 'run')}"
     if absent.status != "not tested":
         text += f", then {group.passes_since_seen:,} passed"
+    if absent.symptom_recurs:
+        text += "; the old failure is fixed, but there is a new one like it"
     if absent.status == "not seen" and absent.missing_seeds is None:
-        text += "; too few runs of this campaign test for it (see the report)"
+        reasons = (row.confirmation.reason for row in absent.reruns if row.confirmation and row.confirmation.reason)
+        text += f"; {next(reasons, 'too few runs of this campaign test for it')} (see the report)"
     return Line(text, tone_of(absent.status))
 
 
@@ -290,8 +295,15 @@ def rerun_sentence(group: FailureGroup) -> str:
 
 
 def required_faults_text(group: FailureGroup) -> str:
-    """The faults that the shrunk run needs, such as `2 × kill, partition`; "" if that is not known."""
+    """The faults that the shrunk run needs, such as `2 × kill, partition`, or else their kinds; "" if unknown."""
+    if group.explanation.required_effects is None and group.required_kinds is not None:
+        return f"{', '.join(group.required_kinds)} (by kind)" if group.required_kinds else "none"
     return fault_list(group.explanation.required_effects)
+
+
+def _advice_lines(group: FailureGroup, indent: str) -> Iterator[Line]:
+    if group.exclusion and not group.known:
+        yield Line(indent + group.exclusion, "dim")
 
 
 def fault_list(needed: tuple[Effect, ...] | None) -> str:
@@ -319,31 +331,34 @@ def absence_sentences(absent: UnseenFailure) -> Iterator[str]:
     if absent.status == "not tested":
         yield f"This campaign does not test {group.system_name}{f' with the bug {group.bug}' if group.bug else ''}."
         return
-    yield from _example_rerun_sentences([row for row in absent.reruns if row.purpose == "example"])
-    if group.rerun_counts.failures and group.rerun_counts.passes:
-        before = f"{group.rerun_counts.failures:,} of {number_of(group.rerun_counts.runs, 'run')}"
-        since = f"0 of {group.rerun_counts.passes:,}"
-        yield f"With other seeds, its faults failed in {before} before, and in {since} since."
+    last_reruns = {row.of: row for row in absent.reruns}.values()  # A confirmation replaces its example's rerun.
+    confirmed = sum(row.confirmation.status == "passed" for row in last_reruns if row.confirmation)
+    if confirmed:
+        yield f"The fix is confirmed for {number_of(confirmed, 'example')}."
+    yield from dict.fromkeys(filter(None, map(_objection, last_reruns)))
+    if absent.symptom_recurs:
+        yield "The old failure is fixed, but there is a new one like it."
     passed = f"Since then, {number_of(group.passes_since_seen, 'relevant run')} passed"
-    if absent.status == "gone":
-        yield f"{passed}."
-    else:
+    if absent.status != "gone" and absent.needs_statistics:
         yield f"{passed}; up to {missing_passes(group):,} more must pass before it counts as resolved."
+    else:
+        yield f"{passed}."
     if absent.status == "not seen":
-        yield f'To let the campaign pass until then, add "{group.full_name}" to `known` in a campaign file.'
+        yield f'To let the campaign pass until it is resolved, add "{group.full_name}" to `known` in a campaign file.'
 
 
-def _example_rerun_sentences(rows: Sequence[RerunRow]) -> Iterator[str]:
-    for row in rows:
-        if row.exit_code == INVALID:
-            yield f"Its example with seed {row.seed} now fails differently: {group_name(row.name)}."
-        elif not row.passed:
-            yield f"Its example with seed {row.seed} now has no verdict ({verdict_name(row.grade)}): {row.sentence}."
-        elif not row.is_conclusive_pass:
-            yield f"Its example with seed {row.seed} no longer reaches the location of the failure."
-    if passed := sum(row.is_conclusive_pass for row in rows):
-        many = "Its" if passed == len(rows) else f"{passed} of its"
-        yield "Its example now passes." if len(rows) == 1 else f"{many} {len(rows)} examples now pass."
+def _objection(row: RerunRow) -> str:
+    """Return why the rerun of an example does not show a fix, or ""."""
+    confirmation = row.confirmation or None
+    if row.exit_code == INVALID:
+        return f"An example now fails differently: {group_name(row.name)}."
+    if confirmation and confirmation.status == "out of time":
+        return "An example passes, but the time for its variations ran out."
+    if confirmation and confirmation.reason:
+        return f"An example does not fail, but {confirmation.reason}."
+    if row.passed or (confirmation and confirmation.status == "passed"):
+        return ""
+    return f"The example with seed {row.seed} now has no verdict ({verdict_name(row.grade)}): {row.sentence}."
 
 
 def _brief_group_lines(group: FailureGroup, label: str) -> Iterator[Line]:
@@ -354,12 +369,15 @@ def _brief_group_lines(group: FailureGroup, label: str) -> Iterator[Line]:
     text = sanitize_text(counted_name(group), 400)
     if group.options:
         text += f" ({sanitize_text(group.options)})"
-    if example.required_fault_types is not None:
+    if required_faults_text(group):
         text += f"; required faults: {required_faults_text(group)}"
     yield Line(prefix + text, "dim" if group.known else TONES.get(example.row.grade, "unsure"))
     if not group.failed or example.report is None:
         yield Line(f"{indent}{example.row.seed_label}: {sanitize_text(example.sentence, 1_000)}")
     yield from (Line(f"{indent}  {sanitize_text(line, 1_000)}") for line in example.row.traceback or ())
+    if group.other_names and group.required_kinds is not None:
+        yield Line(f"{indent}also seen as {sanitize_text('; '.join(group.other_names))}", "dim")
+    yield from _advice_lines(group, indent)
     if example.location:
         yield Line(f"{indent}location: {sanitize_text(example.location, 1_000)}")
     command = example.command if example.report is None else replay_command(example.report.parent, "show")
@@ -382,8 +400,9 @@ def _verbose_group_lines(group: FailureGroup, label: str) -> Iterator[Line]:
     yield from (Line(f"    {sanitize_text(line, 1_000)}") for line in example.row.traceback or ())
     if example.location:
         yield Line(f"  location: {sanitize_text(example.location, 1_000)}")
-    if example.required_fault_types is not None:
+    if required_faults_text(group):
         yield Line(f"  required faults: {required_faults_text(group)}")
+    yield from _advice_lines(group, "  ")
     yield Line(f"  {example.command}", "command")
 
 

@@ -2,7 +2,7 @@
 
 Suppose that the database has a stale read and a lost write, and today only the stale read occurs. `entry_for` builds a
 new entry for it, with today's failed runs. `unseen_entries` adds today's passes to the entry of the lost write, which
-stays *open* until there are enough of them (resolution.py).
+stays *open* until its examples are confirmed gone (reruns.py). If they cannot be, enough passes do (resolution.py).
 
 In this module, a `group` is a failure of today, `tracked` is a database entry, and a `tracker` links an entry to
 today's tests. An entry has *examples*, which are failed runs to rerun, and one *sample* of run counts per test.
@@ -10,19 +10,25 @@ today's tests. An entry has *examples*, which are failed runs to rerun, and one 
 
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cached_property
+from typing import Final
 
 from msgspec import UNSET
 from msgspec.structs import replace
 
+from ...checking.command_result import RUNS_PER_INCONCLUSIVE
+from ...storage.file_names import SHRUNK_DIR
 from ..execution.row import ResultRow
 from ..grouping.examples import example_directory
 from ..grouping.failure_groups import FailureGroup
 from ..grouping.statuses import Status
 from .campaign_run import CampaignRun
-from .failure_db import RETAINED_CAMPAIGNS, Example, RerunCounts, Sample, StatusEntry, TrackedFailure
-from .reruns import FIRST_ROUND_SEEDS, measured_counts, skips_measurement, with_plan
-from .resolution import Outcome, is_resolved, with_failures, with_passes
+from .failure_db import RETAINED_CAMPAIGNS, Example, Sample, StatusEntry, TrackedFailure
+from .reruns import with_plan
+from .resolution import Outcome, is_resolved, missing_seeds, passes_per_run, with_failures, with_passes
 from .tracker import FailureTracker, as_rarest, equivalence_key, stored_test
+
+SAFETY_FACTOR: Final = 1 - 1 / RUNS_PER_INCONCLUSIVE["campaign"]
+"""Allows for as many further inconclusive runs as a passing campaign may have."""
 
 
 class DatabaseUpdate:
@@ -48,17 +54,16 @@ class DatabaseUpdate:
         history = {
             name: entry for tracker in reversed(trackers) for name, entry in tracker.tracked.status_history.items()
         }
-        examples, reruns, test_index = self._examples(group, trackers)
+        test_index = group.examples[0].number % len(self._campaign_run.plan.tests)
         return TrackedFailure(
             system=group.system,
             system_name=group.system_name,
             bug=group.bug,
             options=group.options,
             failed=group.failed,
-            examples=examples,
+            examples=self._examples(group, trackers),
             reported_name=group.name,
             samples=tuple(self._samples(group, trackers, test_index)),
-            rerun_counts=reruns,
             last_seen=self._name,
             status_history=self._with_status(
                 history,
@@ -77,7 +82,8 @@ class DatabaseUpdate:
                 continue
             if tracked.is_open:
                 tracked = self._with_passes(tracker) if tracker.test_indices else tracked
-                status = _status(tracker, tracked)
+                # If the symptom recurs, its new group has the stored examples that still fail.
+                status = "gone" if self.recurs(tracker) else _status(tracker, tracked)
                 tracked = replace(
                     tracked, status_history=self._with_status(tracked.status_history, StatusEntry(status))
                 )
@@ -89,14 +95,31 @@ class DatabaseUpdate:
     def outcomes(self) -> Mapping[int, Sequence[Outcome]]:
         return self._campaign_run.outcomes()
 
+    def recurs(self, tracker: FailureTracker) -> bool:
+        """Return whether a failure of today has the symptom of a stored group, even if that is fixed."""
+        return any(tracker.keys & signature.keys for signature, _ in self._campaign_run.tally.buckets)
+
+    def seeds_to_resolve(self, tracker: FailureTracker, tracked: TrackedFailure) -> int | None:
+        """Estimate the seeds with which another campaign run can resolve the group. Return None if it cannot."""
+        if not tracker.needs_statistics:  # Without a time limit, its reruns are complete.
+            confirmations = filter(None, map(tracker.confirmation_of, tracker.main_examples))
+            return 1 if all(each.status in ("passed", "out of time") for each in confirmations) else None
+        passes_per_seed = [
+            SAFETY_FACTOR * sum(passes_per_run(sample, self.outcomes[index]) for index in indices)
+            for sample, indices in tracker.tests_by_sample()
+        ]
+        return missing_seeds(tracked, passes_per_seed)
+
     def _runs(self, test_indices: Sequence[int]) -> list[Outcome]:
         return [outcome for index in test_indices for outcome in self.outcomes[index]]
 
     def _with_passes(self, tracker: FailureTracker) -> TrackedFailure:
-        """Add the passing runs to the group's samples."""
-        tracked = tracker.with_reruns()
+        """Add the passing runs to the group's samples, and mark the examples that are gone."""
+        examples = tuple(replace(each, is_gone=tracker.is_gone(each)) for each in tracker.tracked.examples)
+        tracked = replace(tracker.tracked, examples=examples)
         samples = []
         total_passes = tracked.passes_since_seen
+        total_passes += sum(rerun.confirmation.passes for rerun in tracker.reruns if rerun.confirmation)
         for sample, indices in tracker.tests_by_sample():
             updated, passes = with_passes(sample, self._runs(indices))
             samples.append(updated)
@@ -106,17 +129,8 @@ class DatabaseUpdate:
     def _with_status(self, entries: Mapping[str, StatusEntry], entry: StatusEntry) -> dict[str, StatusEntry]:
         return {name: each for name, each in entries.items() if name in self._recent} | {self._name: entry}
 
-    def _examples(
-        self, group: FailureGroup, trackers: Sequence[FailureTracker]
-    ) -> tuple[tuple[Example, ...], RerunCounts, int]:
-        """Return the entry's examples, and the rerun counts and test index of the first one."""
-        # Put first the example whose fault schedule failed most often with other seeds.
-        counts = [measured_counts(self._campaign_run, row, group) for row in group.examples]
-        rates = [(failures / (runs or 1), runs) for failures, runs in counts]
-        best = rates.index(max(rates))
-        rows = group.examples
-        rows.insert(0, rows.pop(best))
-        examples = [self._example(row) for row in rows]
+    def _examples(self, group: FailureGroup, trackers: Sequence[FailureTracker]) -> tuple[Example, ...]:
+        examples = [self._example(row, group) for row in group.examples]
 
         # Keep the old examples whose failure signatures did not recur today.
         seen_keys = {key for signature, _ in self._campaign_run.tally.buckets for key in signature.keys}
@@ -125,17 +139,15 @@ class DatabaseUpdate:
             first_match = next(other for other in self._failure_groups if _is_seen(tracker, other))
             if tracker.tracked.is_open and group is first_match:
                 unseen = (old for old in tracker.tracked.examples if seen_keys.isdisjoint(tracker.keys_of(old)))
-                examples += [old for old in unseen if not tracker.has_reproduced(old)]
+                examples += [old for old in unseen if not (tracker.has_reproduced(old) or tracker.is_gone(old))]
+                # Only a shrunk example can confirm a fix while other bugs remain. Today may have had no time for one.
+                if not any(example.is_shrunk for example in examples):
+                    shrunk = [old for old in tracker.tracked.examples if old.is_shrunk and not tracker.is_gone(old)]
+                    shrunk_keys = {old.key for old in shrunk}
+                    examples = [*shrunk, *(each for each in examples if each.key not in shrunk_keys)]
+        return tuple(examples)
 
-        failures, runs = counts[best]
-        is_skipped = not runs and any(skips_measurement(self._campaign_run, part.bucket) for part in group.parts)
-        return (
-            tuple(examples),
-            RerunCounts(failures=failures, runs=runs, skipped=FIRST_ROUND_SEEDS if is_skipped else 0),
-            rows[0].number % len(self._campaign_run.plan.tests),
-        )
-
-    def _example(self, row: ResultRow) -> Example:
+    def _example(self, row: ResultRow, group: FailureGroup) -> Example:
         campaign = self._campaign_run
         directory = example_directory(campaign.directory, campaign.plan, row)
         return Example(
@@ -146,6 +158,8 @@ class DatabaseUpdate:
             origin=row.group_origin,
             failed_at=row.failed_at,
             needs=(row.tested and row.tested.needs) or UNSET,
+            kinds=group.required_kinds,
+            is_shrunk=(directory / SHRUNK_DIR).is_dir(),
             name=row.name,
             sentence=row.sentence,
             test=stored_test(with_plan(campaign.plan.job_of(row).test)),
@@ -200,6 +214,6 @@ def _is_seen(tracker: FailureTracker, group: FailureGroup) -> bool:
 def _status(tracker: FailureTracker, tracked: TrackedFailure) -> Status:
     if not tracker.test_indices:  # No current test runs its system.
         return "not tested"
-    if is_resolved(tracked):
+    if is_resolved(tracked) if tracker.needs_statistics else all(map(tracker.is_gone, tracker.main_examples)):
         return "gone"
     return "known" if tracker.known else "not seen"

@@ -2,7 +2,7 @@
 
 Tests are stored as plain data, so that the file can be read without loading any system.
 
-A failure group is *open* until enough runs have passed for it to be resolved ("gone"); see resolution.py.
+A failure group is *open* until it is resolved ("gone"): see db_update.py.
 """
 
 import hashlib
@@ -50,6 +50,9 @@ class Example(msgspec.Struct, frozen=True, kw_only=True):
     failed_at: int | None = None  # nanoseconds into the run
     needs: tuple[str, ...] | msgspec.UnsetType = msgspec.UNSET
     """The `RunCounts.needs` of the run, such as `admin.compact`."""
+    kinds: tuple[str, ...] | None = None  # the `required_kinds` of its group
+    is_shrunk: bool = False
+    is_gone: bool = False  # whether a campaign run has confirmed its fix, while the group stayed open
 
     @property
     def key(self) -> str:
@@ -70,25 +73,6 @@ class Sample(msgspec.Struct, frozen=True, kw_only=True):
     seeds: Seeds = ()
     passes: float = 0.0  # A much shorter run counts as a fraction of a pass.
     passed_seeds: Seeds = ()
-
-
-class RerunCounts(msgspec.Struct, frozen=True, kw_only=True):
-    """The results of rerunning a group's first example with other seeds.
-
-    Attributes:
-        failures: How often its fault schedule failed, out of `runs`, when the failure was last seen.
-        skipped: The number of such runs that were omitted, because the tests alone can resolve the group.
-        tried: The number of seeds tried since then.
-        passes: The passes among them that used the example's fault schedule.
-        test_passes: The passes among them that used a current test instead.
-    """
-
-    failures: int = 0
-    runs: int = 0
-    skipped: int = 0
-    tried: int = 0
-    passes: int = 0
-    test_passes: int = 0
 
 
 class StatusEntry(msgspec.Struct, frozen=True):
@@ -124,7 +108,6 @@ class TrackedFailure(msgspec.Struct, frozen=True, kw_only=True):
     examples: tuple[Example, ...]
     reported_name: str = ""  # the name in the last campaign run that saw it; not stored by releases up to 0.10
     samples: tuple[Sample, ...] = ()
-    rerun_counts: RerunCounts = msgspec.field(default=RerunCounts(), name="repeats")
     passes_since_seen: int = msgspec.field(default=0, name="looked")
     last_seen: str  # the directory name of a campaign run
     status_history: dict[str, StatusEntry] = msgspec.field(default_factory=dict, name="marks")

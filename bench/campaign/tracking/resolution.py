@@ -1,4 +1,4 @@
-"""Decides whether enough runs have passed for a failure group to count as resolved.
+"""Decides whether enough runs have passed to resolve a failure group that no rerun can confirm, as in real mode.
 
 A rare bug often hides for a whole campaign run, so a few passes prove little. Suppose that 1 of 10 runs failed, and 190
 have passed since. If nothing had changed, the one failure could have been any of the 200 runs. The chance that it is
@@ -21,6 +21,7 @@ from .failure_db import Sample, Seeds, TrackedFailure
 
 SIGNIFICANCE_LEVEL: Final = 0.05
 """The p-value at or below which a group is resolved."""
+UNREACHABLE_SEEDS: Final = 10**9
 
 
 class Outcome(NamedTuple):
@@ -33,25 +34,32 @@ class Outcome(NamedTuple):
 
 def is_resolved(tracked: TrackedFailure) -> bool:
     """Return whether the passes since the last failure would be unlikely if the bug were still present."""
-    return is_significant(_p_value(tracked))
-
-
-def is_significant(p_value: float) -> bool:
+    p_value = prod(chance_of_none(sample.failures, sample.runs, sample.passes) for sample in tracked.samples)
     return round(p_value, 9) <= SIGNIFICANCE_LEVEL  # Rounding keeps an exact 1/20 from exceeding it.
 
 
 def missing_passes(tracked: TrackedFailure) -> int:
     """Return how many more passes of the test with the highest failure rate would resolve the group."""
     best = max(tracked.samples, key=lambda sample: sample.failures / sample.runs)
+    return missing_seeds(tracked, [float(sample is best) for sample in tracked.samples]) or 0
 
-    def is_enough(more: int) -> bool:
-        samples = tuple(
-            replace(sample, passes=sample.passes + more) if sample is best else sample for sample in tracked.samples
-        )
+
+def missing_seeds(tracked: TrackedFailure, passes_per_seed: Sequence[float]) -> int | None:
+    """Return the number of seeds that resolves the group if each adds these passes to its samples, or None."""
+
+    def is_enough(seeds: int) -> bool:
+        gains = zip(tracked.samples, passes_per_seed, strict=True)
+        samples = tuple(replace(sample, passes=sample.passes + seeds * gain) for sample, gain in gains)
         return is_resolved(replace(tracked, samples=samples))
 
-    # Binary search. The upper bound suffices even for a single failure, where p = runs / (runs + passes).
-    return bisect_left(range(round(best.runs / SIGNIFICANCE_LEVEL)), True, key=is_enough)
+    seeds = bisect_left(range(UNREACHABLE_SEEDS), True, key=is_enough)
+    return None if seeds == UNREACHABLE_SEEDS else seeds
+
+
+def passes_per_run(sample: Sample, outcomes: Sequence[Outcome]) -> float:
+    """Return what one run of a test adds to the sample's passes on average, if its seed is new."""
+    counted, _ = with_passes(replace(sample, passes=0, passed_seeds=()), outcomes)
+    return counted.passes / max(1, len(outcomes))
 
 
 def chance_of_none(failures: int, runs_before: int, runs_now: float) -> float:
@@ -88,33 +96,6 @@ def with_passes(sample: Sample, outcomes: Sequence[Outcome]) -> tuple[Sample, in
     weighted_passes = full_length_runs if sample.operations and full_length_runs < len(passed) / 2 else len(passed)
     seeds = _merge_ranges(*sample.passed_seeds, *_seed_ranges(outcomes))
     return replace(sample, passes=sample.passes + weighted_passes, passed_seeds=seeds), len(passed)
-
-
-def _p_value(tracked: TrackedFailure) -> float:
-    """Return the chance of seeing no failure since the last one, if the bug is still present.
-
-    It has one factor per test, and one for the reruns of the first example's fault schedule with other seeds.
-    """
-    reruns = tracked.rerun_counts
-    if reruns.skipped:
-        # Assume the result that demands the most passes. More than one failure would only demand fewer.
-        results = (replace(reruns, failures=failures, runs=reruns.skipped, skipped=0) for failures in (0, 1))
-        return max(_p_value(replace(tracked, rerun_counts=result)) for result in results)
-
-    first, *others = tracked.samples  # The first sample is that of the example's test.
-
-    # If those reruns never failed, their own factor is 1, so their passes count for the example's test instead. The
-    # weight is their failure rate relative to the test's, taking 0 failures in n runs as half a failure in n + 1.
-    # With 0 of 9 reruns (rate 0.05) and a test that failed 1 of 10 runs (rate 0.1), each counts as half a pass.
-    weight = 0.0
-    if not reruns.failures:
-        runs_per_failure = first.runs / first.failures
-        weight = min(1.0, runs_per_failure / 2 / (reruns.runs + 1))
-
-    # `test_passes` are reruns of the test itself, which count in full.
-    first = replace(first, passes=first.passes + reruns.test_passes + weight * reruns.passes)
-    chance_in_tests = prod(chance_of_none(sample.failures, sample.runs, sample.passes) for sample in (first, *others))
-    return chance_in_tests * chance_of_none(reruns.failures, reruns.runs, reruns.passes)
 
 
 def _uncounted(outcomes: Sequence[Outcome], counted: Seeds) -> list[Outcome]:

@@ -5,9 +5,8 @@ the most similar current test (`nearest`), and gives the failed run today's opti
 be the fix. It then collects the reruns (`add`), and recognizes the failure if it recurs (`has`).
 
 A stored group has *examples*, which are failed runs, and *samples*, which are run counts per test. Both hold their test
-as a JSON dictionary, called `stored` here. A *signature key* identifies a failure, by its system and its crash point or
-`Origin`, whereas `example.key` identifies one example. A rerun's `purpose` is "example" (the same seed), "plan" (its
-fault schedule with another seed) or "test" (a current test instead).
+as a JSON dictionary, called `stored` here. A *signature key* identifies a failure, by its system and its crash point,
+required faults or `Origin`, whereas `example.key` identifies one example. reruns.py explains the kinds of reruns.
 """
 
 from collections.abc import Hashable, Iterator, Mapping, Sequence
@@ -19,7 +18,6 @@ from msgspec.structs import replace
 
 from splitbrain.errors import SplitbrainError
 from splitbrain.reports.model import legacy
-from splitbrain.reports.model.run_counts import RunCounts
 from splitbrain.systems import large_values
 from splitbrain.systems.running.names import is_cluster
 
@@ -27,11 +25,12 @@ from ...definition.test import OPTIONS, Test, as_data
 from ...exit_codes import INVALID
 from ...regression.needs import stored_service, unmet_service, unmet_stored_need
 from ...search.knob_choice import nearest_values, open_knobs, with_knobs
+from ..execution.confirmation import Confirmation
 from ..execution.job import Job
-from ..execution.row import RerunRow
+from ..execution.row import NOT_STARTED, RerunPurpose, RerunRow
 from ..execution.store import CampaignMetadata
 from ..grouping.signature import FailureSignature, is_known
-from .failure_db import Example, RerunCounts, Sample, TrackedFailure
+from .failure_db import Example, Sample, TrackedFailure
 
 SYSTEM_FIELDS: Final = ("system", "bug", "options", "binaries", "upgrade", "remote", "include")
 """These define the system under test. A rerun takes them from the current plan, because a change may be the fix."""
@@ -53,6 +52,7 @@ class FailureTracker:
         known: Whether the group matches one of the campaign's `known` patterns.
         keys: The signature keys that identify the group.
         reruns: The results of rerunning its examples so far.
+        set_aside: The failed runs that their confirmations have set aside.
     """
 
     tracked: TrackedFailure
@@ -61,6 +61,7 @@ class FailureTracker:
     known: bool
     keys: set[Hashable] = field(default_factory=set)
     reruns: list[RerunRow] = field(default_factory=list)
+    set_aside: list[RerunRow] = field(default_factory=list)
 
     def __post_init__(self) -> None:
         for example in self.tracked.examples:
@@ -74,6 +75,8 @@ class FailureTracker:
 
     def add(self, rerun: RerunRow) -> None:
         """Record a rerun if it belongs to this group. If it reproduces an example, learn the failure's current key."""
+        if rerun.purpose == "second" and any(rerun.of == str(each.number) for each in self.reruns):
+            self.set_aside.append(rerun)
         for example in self.tracked.examples:
             if rerun.of == example.key:
                 self.reruns.append(rerun)
@@ -81,58 +84,79 @@ class FailureTracker:
                     self.keys.add(FailureSignature.of(rerun).key)
 
     def has(self, signature: FailureSignature) -> bool:
-        return not self.keys.isdisjoint(signature.keys)
+        """Return whether a failure belongs to the group. After a confirmed fix, the same symptom is another bug."""
+        return not self.keys.isdisjoint(signature.keys) and not self.is_fixed
+
+    def rerun_of(self, example: Example, purpose: RerunPurpose) -> RerunRow | None:
+        return next((each for each in self.reruns if each.of == example.key and each.purpose == purpose), None)
 
     def has_reproduced(self, example: Example) -> bool:
         """Return whether a rerun of the example, with its original seed, had this group's failure."""
-        reruns = (rerun for rerun in self.reruns if rerun.of == example.key and rerun.purpose == "example")
-        return any(map(self._has_same_failure, reruns))
+        rerun = self.rerun_of(example, "example")
+        return rerun is not None and self._has_same_failure(rerun)
 
     @property
     def is_reproduced(self) -> bool:
         return any(map(self._has_same_failure, self.reruns))
 
+    def awaits_confirmation(self, example: Example) -> bool:
+        """Return whether the example has been rerun, no longer fails as it did, and is not confirmed yet."""
+        rerun = self.rerun_of(example, "example")
+        if rerun is None or rerun.grade == NOT_STARTED or Job(test=rerun.test).is_real_time:
+            return False
+        is_unchanged = self._has_same_failure(rerun) and rerun.failed_at == example.failed_at
+        return not (is_unchanged or example.is_gone or self.rerun_of(example, "plan"))
+
+    def confirmation_of(self, example: Example) -> Confirmation | None:
+        """Return its confirmation. That has failed after all if a run that it set aside may have the same bug."""
+        rerun = self.rerun_of(example, "plan")
+        if rerun is None or not rerun.confirmation:
+            return None
+        others = (each for each in self.set_aside if each.of == str(rerun.number))
+        if any(_is_indistinguishable(other, example) for other in others):
+            return replace(rerun.confirmation, status="failed")
+        return rerun.confirmation
+
+    def is_gone(self, example: Example) -> bool:
+        confirmation = self.confirmation_of(example)
+        return example.is_gone or (confirmation is not None and confirmation.status == "passed")
+
+    @property
+    def main_examples(self) -> list[Example]:
+        """The examples that must be gone to resolve the group: the first one, and the shrunk ones."""
+        first, *others = self.tracked.examples
+        return [first, *(example for example in others if example.is_shrunk)]
+
+    @property
+    def is_fixed(self) -> bool:
+        """Whether today's confirmation has shown that the first example's bug is gone, even if its symptom recurs.
+
+        That takes a shrunk test. The variations of a long run reach its bug too rarely.
+        """
+        confirmation = self.confirmation_of(self.tracked.examples[0])
+        return confirmation is not None and confirmation.status == "passed" and confirmation.is_isolated
+
+    @property
+    def needs_statistics(self) -> bool:
+        """Whether no confirmation can resolve the group, so that the passes of the current tests must."""
+        test = self.adapted_test(self.tracked.examples[0].test)
+        return self.is_stuck or test is None or Job(test=test).is_real_time
+
     @property
     def is_stuck(self) -> bool:
-        """Whether the first example no longer tests for the failure: it cannot run, or every rerun was inconclusive."""
-        example = self.tracked.examples[0]
-        reruns = [rerun for rerun in self.reruns if rerun.of == example.key and rerun.purpose != "test"]
-        has_verdict = any(rerun.is_conclusive_pass or rerun.exit_code == INVALID for rerun in reruns)
-        if reruns and not has_verdict:
-            return True
-        return self.adapted_test(example.test) is None
+        """Whether a main example cannot run anymore, or its confirmation ends at another failure."""
+        return any(map(self._is_stuck, self.main_examples))
 
     @property
     def has_unmet_need(self) -> bool:
-        """Whether the reruns of the first example lack something that its failure needs. No pass counts then."""
+        """Whether the first example's rerun lacks something that its failure needs. No pass counts then."""
         example = self.tracked.examples[0]
-        counts = [(each.purpose, each.tested) for each in self.reruns if each.of == example.key and each.tested]
-        recorded = sum((tested for purpose, tested in counts if purpose == "example"), RunCounts())
-        runs = [tested for _, tested in counts]
-        needs = example.needs or ()
-        is_comparable = not any(each.ignored for each in self.reruns if each.of == example.key)
-        served_then = stored_service(needs, is_comparable=is_comparable)
-        problem = unmet_stored_need(needs, recorded, runs) or unmet_service(served_then, [recorded], runs)
-        return bool(runs and problem)
-
-    def with_reruns(self) -> TrackedFailure:
-        """Return the group with the reruns added to its counts. An original seed proves little, and is not counted."""
-        reruns = [rerun for rerun in self.reruns if rerun.purpose != "example"]
-        passed_purposes = [rerun.purpose for rerun in reruns if rerun.is_conclusive_pass]
-        if self.has_unmet_need:
-            passed_purposes = []
-        old_counts = self.tracked.rerun_counts
-        new_counts = replace(
-            old_counts,
-            tried=old_counts.tried + len(reruns),
-            passes=old_counts.passes + passed_purposes.count("plan"),
-            test_passes=old_counts.test_passes + passed_purposes.count("test"),
-        )
-        return replace(
-            self.tracked,
-            rerun_counts=new_counts,
-            passes_since_seen=self.tracked.passes_since_seen + len(passed_purposes),
-        )
+        rerun = self.rerun_of(example, "example")
+        if rerun is None or rerun.tested is None:
+            return False
+        needs, runs = example.needs or (), [rerun.tested]
+        served_then = stored_service(needs, is_comparable=not rerun.ignored)
+        return bool(unmet_stored_need(needs, rerun.tested, runs) or unmet_service(served_then, runs, runs))
 
     def nearest(self, stored: Mapping[str, Any]) -> int:
         """Return the index of the current test that differs least from a stored test, comparing system fields first."""
@@ -177,7 +201,7 @@ class FailureTracker:
 
         If there are none and the group `is_stuck`, fall back to the nearest test.
         """
-        if self.has_unmet_need:
+        if self.needs_statistics and self.has_unmet_need:
             return []
         test = self.adapted_test(sample.test)
         if test is not None:
@@ -195,6 +219,13 @@ class FailureTracker:
             indices = [index for index in self.equivalent_tests(sample) if index not in used]
             used.update(indices)
             yield sample, indices
+
+    def _is_stuck(self, example: Example) -> bool:
+        rerun = self.rerun_of(example, "plan") or self.rerun_of(example, "example")
+        if rerun is None:
+            return self.adapted_test(example.test) is None
+        has_other_failure = rerun.purpose == "plan" and rerun.exit_code == INVALID and not self._has_same_failure(rerun)
+        return has_other_failure or rerun.grade == NOT_STARTED
 
     def _knob_values(self, index: int, stored: Mapping[str, Any]) -> dict[str, int]:
         """Return a stored test's values for the knobs that the current test at `index` leaves to the search."""
@@ -215,15 +246,13 @@ def trackers_of(group: TrackedFailure, metadata: CampaignMetadata) -> Iterator[F
     system_names = (group.system, group.system_name, system, metadata.names.get(system, system))
     examples_by_known: dict[bool, list[Example]] = {}
     for example in group.examples:
-        known = is_known(signature_of(example, system, group.bug), example.name, system_names, metadata.known)
+        signature = signature_of(example, system, group.bug)
+        known = is_known(signature, example.name, system_names, metadata.known, example.kinds or ())
         examples_by_known.setdefault(known, []).append(example)
     for known, examples in examples_by_known.items():
         subgroup = group
         if len(examples_by_known) > 1:
             subgroup = replace(as_rarest(group), examples=tuple(examples))
-        if examples[0] is not group.examples[0]:
-            # The rerun counts describe only the first example.
-            subgroup = replace(subgroup, rerun_counts=RerunCounts())
         yield FailureTracker(subgroup, metadata, indices, known)
 
 
@@ -251,13 +280,22 @@ def equivalence_key(test: Test) -> Hashable:
 def signature_of(example: Example, system: str, bug: str | None) -> FailureSignature:
     origin = example.origin or legacy.origin_of(example.cause, example.sentence)
     return FailureSignature(
-        system, bug, origin, crash_points=example.crash_points, cause=example.cause, formerly=example.formerly
+        system, bug, origin, "", example.crash_points, example.cause, example.formerly, example.kinds
     )
 
 
+def _is_indistinguishable(row: RerunRow, example: Example) -> bool:
+    """Return whether the run has the example's anomaly, and is not known to need other kinds of faults."""
+    signature, stored = FailureSignature.of(row), signature_of(example, row.system, row.bug)
+    kinds = signature.distinguishing_kinds, stored.distinguishing_kinds
+    return signature.origin.across_versions == stored.origin.across_versions and (None in kinds or len({*kinds}) == 1)
+
+
 def _is_reproduction(rerun: RerunRow, example: Example) -> bool:
-    """Return whether a rerun has the same failure as its example, even at another crash point."""
+    """Return whether a rerun has the same failure as its example under another key, such as a new crash point."""
     signature = FailureSignature.of(rerun)
+    if None not in (signature.kinds, example.kinds) and not signature.crash_points:
+        return False  # Its required faults decide, and they are already its key.
     stored_origin = signature_of(example, rerun.system, rerun.bug).origin
     if signature.origin.across_versions == stored_origin.across_versions:
         return True

@@ -15,7 +15,6 @@ from ..grouping.signature import FailureSignature
 from ..grouping.statuses import STATUSES, Status
 from ..grouping.tally import Tally
 from .campaign_run import CampaignRun
-from .confirmation import seeds_to_resolve
 from .db_update import DatabaseUpdate
 from .failure_db import RETAINED_CAMPAIGNS, FailureDatabase, Summary, TrackedFailure, headline, in_order
 
@@ -28,6 +27,10 @@ class UnseenFailure:
     reruns: Sequence[RerunRow] = ()
     missing_seeds: int | None = None
     """For a group that is "not seen", the seed count with which another campaign run can resolve it, if any."""
+    needs_statistics: bool = False
+    """Whether passing tests must resolve it, because its examples cannot be confirmed."""
+    symptom_recurs: bool = False
+    """Whether it is fixed, but another failure has its symptom."""
 
     @property
     def status(self) -> Status:
@@ -121,8 +124,9 @@ def triage_of(campaign_run: CampaignRun, *, interrupted: bool = False) -> Triage
     absent = []
     for tracker, tracked in unseen:
         if name in tracked.status_history:
-            seeds = seeds_to_resolve(tracker, tracked, update.outcomes) if tracked.status == "not seen" else None
-            absent.append(UnseenFailure(tracked, tracker.reruns, seeds))
+            seeds = update.seeds_to_resolve(tracker, tracked) if tracked.status == "not seen" else None
+            needs_statistics = bool(tracker.test_indices) and tracker.needs_statistics
+            absent.append(UnseenFailure(tracked, tracker.reruns, seeds, needs_statistics, update.recurs(tracker)))
     earlier = {
         group.signature: trackers[0].tracked
         for group in failure_groups

@@ -1,8 +1,5 @@
 """Quorum churn: the majority keeps changing in the middle of a protocol. `Plan.walk` has its steps."""
 
-from collections.abc import Mapping
-from typing import Any
-
 from msgspec.structs import replace
 
 from splitbrain.nemesis import search_tuning
@@ -10,7 +7,6 @@ from splitbrain.reports.metrics.search_cost import SearchCost
 
 from ...definition.test import Test
 from .. import sizes
-from ..crash_points.planning import is_traced
 from ..search_strategy import PlannedRun, SearchState, SearchStrategy
 from .planning import supports_churn, with_churn_plan
 from .run import ChurnRun
@@ -34,10 +30,3 @@ class QuorumChurn(SearchStrategy):
             replace(test, **chosen), scenes, has_triggers=has_triggers, diverges=state.variant.diverges
         )
         return PlannedRun(test, SearchCost("walk", tuple(chosen.items())), tuple(sorted(state.ledger.churn_failures)))
-
-    def replan(self, test: Test, stored_plan: Mapping[str, Any]) -> Test:
-        # A stored step omits default values, so it has `ends_at` only if it uses a trigger.
-        has_triggers = is_traced(test) and any("ends_at" in scene for scene in stored_plan["walk"])
-        if has_triggers and "timeout" not in sizes.explicit_sizes(test):
-            test = replace(test, timeout=search_tuning.TRIGGERED_TIMEOUT * test.timeout)
-        return with_churn_plan(test, search_tuning.MAX_SCENES, has_triggers=has_triggers)

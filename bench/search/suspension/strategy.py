@@ -1,8 +1,5 @@
 """Thread suspension: one thread of a server is suspended while the others keep running."""
 
-from collections.abc import Mapping
-from typing import Any
-
 from msgspec.structs import replace
 
 from splitbrain.nemesis import search_tuning
@@ -10,9 +7,8 @@ from splitbrain.reports.metrics.search_cost import SearchCost
 
 from ...definition.test import Test
 from .. import sizes
-from ..coverage_table import CoverageTable
 from ..search_strategy import PlannedRun, SearchState, SearchStrategy
-from .planning import can_stall, with_background_stalls, with_suspension_plan
+from .planning import can_stall, with_suspension_plan
 from .run import SuspensionRun
 
 
@@ -31,10 +27,3 @@ class ThreadSuspension(SearchStrategy):
         ends_with_kills = state.ledger.has_sites and state.earlier_runs % search_tuning.WITHOUT_KILLS > 0
         test = with_suspension_plan(replace(test, **chosen), points, ends_with_kills=ends_with_kills)
         return PlannedRun(test, SearchCost("stall", tuple(chosen.items())), tuple(sorted(points.unlocalized)))
-
-    def replan(self, test: Test, stored_plan: Mapping[str, Any]) -> Test:
-        if any(fault["family"] != "upgrade" for fault in stored_plan["faults"]):  # random faults, with a few stalls
-            return with_background_stalls(test)
-        stalls = stored_plan["stalls"]
-        ends_with_kills = bool(stalls["endings"]) and not stalls.get("after_checkpoints")
-        return with_suspension_plan(test, CoverageTable(), ends_with_kills=ends_with_kills)

@@ -121,7 +121,7 @@ def test_a_postponed_failure_counts_if_the_campaign_ends_first(cli, monkeypatch,
     def end(*_):
         raise error
 
-    monkeypatch.setattr(CampaignSession, "_localize_postponed", end)
+    monkeypatch.setattr(CampaignSession, "_diagnose_postponed", end)
     cli(f"{CAMPAIGN} --seeds 1 --shrink", expect=1)
     (row,) = read_rows(NIGHT)
     assert (row.grade, row.crash_points) == ("invalid", "")
@@ -132,7 +132,7 @@ def test_a_failure_is_reported_with_its_logs_before_any_rerun(cli, monkeypatch):
     def interrupt(*_):
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(CampaignSession, "_localize_postponed", interrupt)
+    monkeypatch.setattr(CampaignSession, "_diagnose_postponed", interrupt)
     result = cli("campaign sealed_stores:crashes --name night --seeds 1 -j1 --shrink", expect=1)
     assert "server logs: runs/night/held/0/nodes" in result.stderr
     assert "panic: cannot renew ***" in (NIGHT / "held/0/nodes/n1.log").read_text()

@@ -4,11 +4,14 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from splitbrain import SECOND, Test
+from splitbrain import Test
 from splitbrain.bench.definition.test import as_data, run_id
 from splitbrain.bench.runner.preparation import plan_of
+from splitbrain.bench.search.cost_accounting import WorkLedger
+from splitbrain.bench.search.coverage_table import CoverageTable
+from splitbrain.bench.search.rotation import Variant
+from splitbrain.bench.search.search_strategy import SearchState
 from splitbrain.bench.search.strategies import STRATEGIES
-from splitbrain.nemesis.planning.planner import stalls_for
 from splitbrain.nemesis.selection import PLANNER
 
 
@@ -27,7 +30,9 @@ def test_a_test_with_random_faults_keeps_its_id(system, planner):
 
 @pytest.mark.parametrize(("system", "strategy"), [("raft", "walk"), *(("etcd", name) for name in STRATEGIES)])
 def test_a_search_test_keeps_its_id(system, strategy):
-    stored_plan = {"walk": [], "combined": [], "faults": [], "stalls": msgspec.to_builtins(stalls_for(SECOND))}
+    table = CoverageTable()
+    ledger = WorkLedger({strategy: 1}, (), table, table.position, owns_files=True, charges_replacements=True)
+    state = SearchState(Variant(strategy), 0, (), ledger, table)
     for seed in range(4):
-        test = STRATEGIES[strategy].replan(Test(system, seed=seed, mode="simulated"), stored_plan)
+        test = STRATEGIES[strategy].plan_run(Test(system, seed=seed, mode="simulated"), state).test
         assert run_id(decoded(test)) == run_id(test)

@@ -6,10 +6,11 @@ from types import SimpleNamespace
 import pytest
 from made_up_results import failing, result_of
 
-from splitbrain import Request, Test
+from splitbrain import Fault, Outline, Plan, Request, Test, Trigger
 from splitbrain.bench.regression import stored_test, variations
 from splitbrain.bench.regression.stored_test import StoredFailure, run_controlled, run_stored
 from splitbrain.bench.regression.variations import FIRST_SEED, Counts
+from splitbrain.nemesis.fault import Effect
 
 READ = ("read", "ok", 0)
 SHRUNK = Test("ping_pong", faults="none", requests=[Request("read", "x", thread=0, at=0)], time="1s")
@@ -96,6 +97,27 @@ def test_a_lost_crash_point_is_inconclusive_if_no_other_is_reached(guarded, asse
     assessment = assess(lambda test: "", guarded)
     assert assessment.status == "inconclusive"
     assert assessment.reason.endswith("no server reaches 'fsync log' anymore")
+
+
+def test_a_point_that_triggers_a_fault_on_another_server_is_not_lost():
+    trigger = Trigger(moment="point", type="create log", node="n1")
+    test = Test(
+        "raft",
+        faults="none",
+        requests=SHRUNK.requests,
+        schedule=[Fault(family="pause", at=trigger, on="n2", lasts="1s")],
+    )
+    pause = Effect(unit=test.schedule[0].unit, family="pause", started=1, targets=("n2",), count=1)
+    assert variations.lost_sites(changed(result_of(test, READ, effects=(pause,)), plan=Plan((), Outline("1s")))) == []
+    assert variations.lost_sites(changed(result_of(test, READ), plan=Plan((), Outline("1s")))) == ["create log"]
+
+
+def test_a_variation_that_fails_for_another_bug_is_reported_and_counts_neither_way(assess):
+    others = []
+    guarded = changed(GUARDED, sets_aside=lambda result: not result.test.requests, on_set_aside=others.append)
+    assert assess(lambda test: "SIGSEGV" * (not test.requests), guarded).status == "passed"
+    assert [result.grade for result in others] == ["crashed"] * 3
+    assert assess(lambda test: "SIGSEGV", changed(guarded, sets_aside=lambda _: True)).status == "inconclusive"
 
 
 def test_an_unmet_need_is_inconclusive(assess):

@@ -7,12 +7,12 @@ from xml.etree import ElementTree
 
 import pytest
 from msgspec import UNSET
-from msgspec.structs import asdict, replace
+from msgspec.structs import replace
 
 from splitbrain import Test
 from splitbrain.bench.campaign.execution.job import Job, row_without_result
 from splitbrain.bench.campaign.execution.plan import CampaignPlan
-from splitbrain.bench.campaign.execution.row import RerunRow, ResultRow
+from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.bench.campaign.execution.store import CampaignMetadata
 from splitbrain.bench.campaign.grouping.examples import ExampleSaver
 from splitbrain.bench.campaign.grouping.explanation import Explanation
@@ -27,6 +27,7 @@ from splitbrain.bench.storage.run_directory import Results
 from splitbrain.nemesis.fault import Effect
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.search_cost import SearchCost
+from splitbrain.reports.model.origin import Origin
 from splitbrain.reports.model.reason_codes import CHOSEN_SIZE
 from splitbrain.reports.model.record import Finding, Liveness, RunRecord, Size
 from splitbrain.reports.model.run_counts import RunCounts
@@ -118,14 +119,11 @@ def test_a_group_keeps_its_most_specific_name(vague: str, tmp_path: Path, monkey
     campaign = CampaignRun(tmp_path, CampaignMetadata(name="n", plan=plan, provenance={}), FailureDatabase())
     for number, name in enumerate((vague, vague, "duplicate append")):
         campaign.add(failed_row(f"linearizable: {name}, of get", plan.job(number)))
-    # The measured example is stored first, but does not name the group.
-    measured = failed_row(f"linearizable: {vague}, of get", number=-1)
-    campaign.add(RerunRow(**asdict(measured), of="0", purpose="measure", test=plan.job(0).test))
 
     triage = triage_of(campaign)
     (group,), (stored,) = triage.failure_groups, triage.failure_db.failure_groups
     assert group.name == stored.name == "duplicate append"
-    assert group.other_names == [stored.examples[0].name] == [vague]
+    assert group.other_names == [vague]
 
 
 def test_no_chain_of_symptoms_merges_two_groups() -> None:
@@ -139,6 +137,31 @@ def test_known_patterns_accept_current_and_former_names() -> None:
     for pattern in ("raft: one-vote", "raft: one-vote: *"):
         assert Tally(known=[pattern]).add(failed_row(VOTED)).known
     assert not Tally(known=["raft: stale read", "paxos: lost write"]).add(failed_row(LOST)).known
+
+
+@pytest.mark.parametrize(
+    ("kind", "fields", "is_known"),
+    [
+        ("power", {"required_kinds": ("power", "network")}, True),
+        ("network", {"required_kinds": ("pause", "network")}, True),
+        ("power", {"required_kinds": ("kill",)}, False),
+        ("kill", {"required_kinds": ("disk error", "kill")}, False),
+        ("network", {"required_kinds": ("kill", "network")}, False),
+        ("power", {"assumed_kinds": ("power",)}, False),
+    ],
+)
+def test_a_known_entry_matches_only_the_tested_requirement(kind, fields, is_known) -> None:
+    assert Tally(known=[f"raft: lost write (requires {kind})"]).add(failed_row(LOST, **fields)).known == is_known
+
+
+@pytest.mark.parametrize(("faults", "groups"), [(("power", "network"), 1), (("kill", "network"), 2)])
+def test_a_violation_joins_a_group_only_if_its_run_had_the_required_faults(faults, groups, tmp_path: Path) -> None:
+    plan = CampaignPlan(tests=(Job(test=Test("raft", seed=0)),), seeds=2)
+    night = CampaignRun(tmp_path, CampaignMetadata(plan=plan, provenance={}), FailureDatabase())
+    origin = Origin("linearizable", "lost write")
+    night.add(failed_row(LOST, plan.job(0), origin=origin, fault_kinds=("power",), required_kinds=("power",)))
+    night.add(night.with_assumed_kinds(failed_row(LOST, plan.job(1), origin=origin, fault_kinds=faults)))
+    assert len(triage_of(night).failure_groups) == groups
 
 
 def test_a_group_has_its_failure_rate_and_real_time_runs_are_not_shrunk(tmp_path: Path) -> None:

@@ -1,4 +1,4 @@
-"""A cause stays open until enough runs have looked for it. Most runs here are scripted, so no system runs."""
+"""A failure group stays open until its fix is confirmed. Most runs here are scripted, so no system runs."""
 
 import json
 import re
@@ -8,7 +8,7 @@ import socket
 import sys
 from collections.abc import Callable
 from contextlib import redirect_stdout
-from itertools import combinations, count, product
+from itertools import combinations, count
 from math import comb
 from pathlib import Path
 from random import Random
@@ -18,12 +18,16 @@ import pytest
 from msgspec.structs import replace
 
 from splitbrain import Test
+from splitbrain.bench.campaign.execution.confirmation import Confirmation
 from splitbrain.bench.campaign.execution.job import Job, row_without_result
 from splitbrain.bench.campaign.execution.row import ResultRow
-from splitbrain.bench.campaign.tracking.failure_db import Example, RerunCounts, Sample, TrackedFailure, read_failure_db
+from splitbrain.bench.campaign.session import CampaignSession
+from splitbrain.bench.campaign.tracking.failure_db import Example, Sample, TrackedFailure, read_failure_db
 from splitbrain.bench.campaign.tracking.resolution import chance_of_none, is_resolved, missing_passes
 from splitbrain.bench.cli import main
 from splitbrain.bench.exit_codes import BAD_INPUT
+from splitbrain.bench.regression.variations import FIRST_SEED, variations
+from splitbrain.bench.search.risky_settings import with_aim
 from splitbrain.bench.storage.lookup import outdated_warning, resolve_campaign
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.model.origin import Origin
@@ -60,7 +64,7 @@ class Scripted:
     """Stands in for the workers. A letter of the script says how a test ends, and `^` is Ctrl-C."""
 
     def __init__(self, script: Script, begun: list[Job]) -> None:
-        self._script, self._begun, self.busy = script, begun, False
+        self.script, self._begun, self.busy = script, begun, False
 
     def __enter__(self) -> "Scripted":
         return self
@@ -77,7 +81,24 @@ class Scripted:
 
     def wait(self, seconds: float) -> list[ResultRow]:
         job, self.busy = self._begun[-1], False
-        letter, *sites = shlex.split(self._script(job.test))
+        return [self._confirm(job) if job.confirms else self._run(job)]
+
+    def _confirm(self, job: Job) -> ResultRow:
+        """Stop at the first failure. Without one, most runs must be valid."""
+        rows = []
+        at_all_points = [with_aim(job.test, only=(), blamed=())] if job.test.plan and job.test.plan.aim else []
+        for test in (job.test, *at_all_points, *variations(job.test)):
+            row = replace(self._run(replace(job, test=test)), variation=test)
+            if row.found_by:
+                return replace(row, confirmation=Confirmation("failed"))
+            rows.append(row)
+        passes = sum(row.passed for row in rows)
+        return replace(
+            rows[0], confirmation=Confirmation("passed" if 2 * passes > len(rows) else "inconclusive", passes)
+        )
+
+    def _run(self, job: Job) -> ResultRow:
+        letter, *sites = shlex.split(self.script(job.test))
         if letter == "^":
             raise KeyboardInterrupt
         grade = GRADES.get(letter, "invalid")
@@ -98,7 +119,7 @@ class Scripted:
             if plan and plan.aim:
                 plan = replace(plan, aim=replace(plan.aim, only=blamed, blamed=blamed))
             row = replace(row, sites=RunCoverage(tried=tuple(sites), blamed=blamed, has_sites=True), plan=plan)
-        return [row]
+        return row
 
 
 class NightlyCampaigns:
@@ -110,7 +131,7 @@ class NightlyCampaigns:
     def __call__(self, script: Script | str, seeds: int, options: str = "raft") -> tuple[int, dict[str, int]]:
         """The exit code, and the number of causes with each status. Each night has new seeds."""
         self.begun: list[Job] = []
-        executor = Scripted(script if callable(script) else lambda _: script, self.begun)
+        self.executor = executor = Scripted(script if callable(script) else lambda _: script, self.begun)
         self._monkeypatch.setattr("splitbrain.bench.campaign.orchestration.Pool", lambda *_, **__: executor)
         own = f"--name n --json --no-shrink --keep 1 --seed {self._seed} --seeds {seeds}"
         code = main.run(["campaign", *own.split(), *options.split()])
@@ -146,6 +167,12 @@ def overlapped_by(other_campaign: Callable[[], object], script: Script | str, at
     return overlapped
 
 
+def unconfirmed(test: Test) -> str:
+    """The tests and the example pass, but its variations are inconclusive."""
+    return "?" if test.seed >= FIRST_SEED else "."
+
+
+REAL_TIME = "raft --world local"
 NEW, STILL, OPEN, GONE = (1, {"new": 1}), (1, {"still there": 1}), (1, {"not seen": 1}), (0, {"gone": 1})
 
 
@@ -167,10 +194,10 @@ def test_crash_points_separate_groups_and_suspension_points_do_not(
 
 
 @pytest.mark.slow
-def test_passes_accumulate_across_campaigns(run_nightly: NightlyCampaigns) -> None:
-    assert run_nightly(failing_on_seed(0), 4) == NEW
-    assert [run_nightly(".", 28), run_nightly(".", 28), run_nightly(".", 20)] == [OPEN, OPEN, GONE]
-    assert run_nightly.document["not_seen"][0]["looked"] == 28 + 28 + 20 + 3 * 32
+def test_real_time_passes_accumulate_across_campaigns(run_nightly: NightlyCampaigns) -> None:
+    assert run_nightly(failing_on_seed(0), 4, REAL_TIME) == NEW
+    assert [run_nightly(".", seeds, REAL_TIME) for seeds in (28, 28, 20)] == [OPEN, OPEN, GONE]
+    assert run_nightly.document["not_seen"][0]["looked"] == 28 + 28 + 20
 
 
 @pytest.mark.slow
@@ -205,7 +232,7 @@ def test_overlapping_campaigns_keep_the_examples_of_both(
     run_nightly(overlapped_by(lambda: run_nightly("x", 4, "raft --seed 100"), failing_on_seed(2), at_run=1), 10)
     if killed:
         Path("runs", killed, "causes.json").unlink()
-    assert run_nightly(".", 4, "raft --seed 800") == OPEN  # This would resolve the frequent failure.
+    assert run_nightly(unconfirmed, 4, "raft --seed 800") == OPEN
     assert run_nightly(failing_on_seed(unfixed_seed), 1, "raft --seed 900") == STILL
 
 
@@ -247,15 +274,15 @@ def test_campaigns_that_start_together_keep_all_groups(run_nightly: NightlyCampa
 @pytest.mark.slow
 def test_a_seed_counts_once(run_nightly: NightlyCampaigns) -> None:
     run_nightly(failing_on_seed(0), 10)
-    for _ in range(2):
-        assert run_nightly(lambda test: "." if test.seed < 100 else "?", 100, "raft --seed 0") == OPEN
-        assert run_nightly.document["not_seen"][0]["looked"] == 100
+    for example_reruns in (1, 2):
+        assert run_nightly(unconfirmed, 100, "raft --seed 0") == OPEN
+        assert run_nightly.document["not_seen"][0]["looked"] == 100 + example_reruns
 
 
 @pytest.mark.slow
-def test_a_reliable_schedule_resolves_a_rare_failure_immediately(run_nightly: NightlyCampaigns) -> None:
+def test_the_variations_of_an_example_decide_on_its_fix(run_nightly: NightlyCampaigns) -> None:
     assert run_nightly(lambda test: "x" if test.seed == 0 or test.plan else ".", 100) == NEW
-    assert run_nightly(lambda test: "x" if test.plan and test.seed % 4 == 3 else ".", 1) == STILL
+    assert run_nightly(lambda test: "x" if test.seed == FIRST_SEED + 7 else ".", 1) == STILL
     assert run_nightly(".", 1) == GONE
 
 
@@ -265,7 +292,8 @@ def test_a_reliable_schedule_resolves_a_rare_failure_immediately(run_nightly: Ni
     [("raft --faults none", "."), ("raft --clients 1", "."), ("raft --operations 2", "."), ("raft", "?")],
 )
 def test_weaker_tests_do_not_resolve_a_failure(run_nightly: NightlyCampaigns, options: str, letter: str) -> None:
-    run_nightly(failing_on_seed(0), 10)
+    run_nightly(failing_on_seed(0), 10, REAL_TIME)
+    options += " --world local"
     assert run_nightly(lambda test: letter if test.seed >= 10 else ".", 200, options)[1]["not seen"] == 1
     assert run_nightly(failing_on_seed(0), 1, options) == STILL
 
@@ -288,22 +316,24 @@ def test_a_failure_is_tracked_by_origin_regardless_of_its_message(run_nightly: N
     assert run_nightly(failing_on_seed(10, "K"), 1) == STILL
 
 
-@pytest.mark.parametrize("seed", [0, 10], ids=["in the rerun of the example", "in a new test"])
-def test_another_reason_of_the_same_invariant_is_new(run_nightly: NightlyCampaigns, seed: int) -> None:
+@pytest.mark.parametrize(
+    ("seed", "status"), [(0, "not seen"), (10, "gone")], ids=["in the rerun of the example", "in a new test"]
+)
+def test_another_reason_of_the_same_invariant_is_new(run_nightly: NightlyCampaigns, seed: int, status: str) -> None:
     run_nightly(failing_on_seed(0, "k"), 10)
-    assert run_nightly(failing_on_seed(seed, "n"), 1) == (1, {"new": 1, "not seen": 1})
+    assert run_nightly(failing_on_seed(seed, "n"), 1) == (1, {"new": 1, status: 1})
 
 
 def test_without_an_origin_a_different_message_starts_a_new_group(run_nightly: NightlyCampaigns) -> None:
     run_nightly(failing_on_seed(0, "v"), 10)
-    assert run_nightly(failing_on_seed(10, "V"), 1) == (1, {"new": 1, "not seen": 1})
+    assert run_nightly(failing_on_seed(10, "V"), 1) == (1, {"new": 1, "gone": 1})
 
 
 @pytest.mark.slow
 def test_known_failures_are_tracked_but_do_not_fail_the_campaign(run_nightly: NightlyCampaigns) -> None:
     Path("n.toml").write_text('system = "raft"\nknown = ["raft: stale read", "rafts: lost write"]')
     run_nightly(failing_on_seed(0), 100)
-    assert run_nightly(".", 1, "n.toml") == run_nightly(failing_on_seed(0), 1, "n.toml") == (0, {"known": 1})
+    assert run_nightly(unconfirmed, 1, "n.toml") == run_nightly(failing_on_seed(0), 1, "n.toml") == (0, {"known": 1})
     assert run_nightly(failing_on_seed(0), 1) == STILL
     run_nightly("y", 1, "n.toml")
     assert (
@@ -340,7 +370,7 @@ def test_a_change_of_the_planted_bug_or_of_an_option_may_be_the_fix(
 
 def test_the_current_test_replaces_an_example_that_cannot_run(run_nightly: NightlyCampaigns) -> None:
     run_nightly("x", 3, "raft --workload kv")
-    assert run_nightly(lambda test: "!" if test.workload == "kv" else ".", 1) == GONE
+    assert run_nightly(lambda test: "!" if test.workload == "kv" else ".", 3) == GONE
 
 
 @pytest.mark.slow
@@ -354,9 +384,9 @@ def test_a_real_time_failure_is_rerun_once_and_resolved_by_passes(run_nightly: N
 @pytest.mark.slow
 @pytest.mark.parametrize(("failure", "fake_fix", "fix"), [("A", "-", "a"), ("S", "u", "-")])
 def test_no_pass_counts_without_what_the_failure_needs(run_nightly: NightlyCampaigns, failure, fake_fix, fix) -> None:
-    assert run_nightly(failure, 2) == NEW
-    assert run_nightly(fake_fix, 8)[1] == {"not seen": 1}
-    assert run_nightly(fix, 8) == GONE
+    assert run_nightly(failure, 2, REAL_TIME) == NEW
+    assert run_nightly(fake_fix, 8, REAL_TIME)[1] == {"not seen": 1}
+    assert run_nightly(fix, 8, REAL_TIME) == GONE
 
 
 @pytest.mark.slow
@@ -402,7 +432,7 @@ def test_an_interrupted_or_killed_campaign_forgets_nothing(run_nightly: NightlyC
     assert run_nightly("^", 5) == OPEN
     assert run_nightly(lambda test: "." if test.seed == 0 else "^", 5, "raft --seed 4 --resume") == OPEN
     assert run_nightly(".", 40, "raft --seed 4 --resume") == GONE
-    assert 0 not in {job.test.seed for job in run_nightly.begun}
+    assert 0 not in {job.test.seed for job in run_nightly.begun if not job.confirms}
 
 
 @pytest.mark.slow
@@ -429,7 +459,7 @@ def test_old_campaigns_are_removed_but_not_open_examples(
     run_nightly(failing_on_seed(1), 30)
     (example,) = Path("runs/n").glob("*/test.json")
     for _ in range(3):
-        assert run_nightly(".", 1) == OPEN
+        assert run_nightly(unconfirmed, 1) == OPEN
     assert sorted(path.parent.name for path in Path("runs").glob("*/campaign.json")) == ["n", "n-2", "n-4", "n-5"]
     assert example.exists()
     assert run_nightly(".", 600) == GONE
@@ -439,7 +469,7 @@ def test_old_campaigns_are_removed_but_not_open_examples(
 @pytest.mark.slow
 def test_junit_has_one_failed_case_per_failure_group(run_nightly: NightlyCampaigns) -> None:
     run_nightly(failing_on_seed(0, "v"), 100, "raft paxos")
-    run_nightly(lambda test: {100: "x", 101: "y", 102: "x"}.get(test.seed, "."), 4, "raft --junit n.xml")
+    run_nightly(lambda test: {100: "x", 101: "y", 102: "x"}.get(test.seed, unconfirmed(test)), 4, "raft --junit n.xml")
     cases = ElementTree.parse("n.xml").iter("testcase")
     assert sorted((case.get("classname"), case.get("name"), case[0].tag) for case in cases) == [
         ("paxos", "one-vote", "skipped"),
@@ -453,17 +483,17 @@ def test_junit_has_one_failed_case_per_failure_group(run_nightly: NightlyCampaig
     ("fixed", "options"),
     [
         (".", "--seed=0 --seeds 2 -- raft paxos"),
-        (".", "raft paxos --seeds 2 --clients 7 -v"),
+        (".", "raft paxos --seeds 2 -v"),
         (".", "raft paxos --seeds 2 --operations 20"),
         (lambda test: "?" if test.seed % 7 == 6 else ".", "raft paxos --seeds 2"),
     ],
-    ids=["same seeds", "other test", "short runs", "inconclusive runs"],
+    ids=["same seeds", "verbose", "short runs", "inconclusive runs"],
 )
 def test_one_command_resolves_all_groups(run_nightly: NightlyCampaigns, cli, fixed: Script | str, options: str) -> None:
     failures = {("raft", 0): "x", ("paxos", 1): "y", ("paxos", 2): "v"}
-    run_nightly(lambda test: failures.get((test.system, test.seed), "."), 8, "raft paxos")
-    assert run_nightly(fixed, 1, "raft paxos") == (1, {"not seen": 3})
-    output = cli(f"campaign --name n {options}", expect=1).stdout
+    run_nightly(lambda test: failures.get((test.system, test.seed), "."), 8, "raft paxos --world local")
+    assert run_nightly(fixed, 1, "raft paxos --world local") == (1, {"not seen": 3})
+    output = cli(f"campaign --name n --world local {options}", expect=1).stdout
     assert len(re.findall(r"^not seen: ", output, re.MULTILINE)) == 3
     (command,) = re.findall(r"Resolve: +splitbrain (.*)", output)
     assert command.count("--seed") == 2
@@ -482,60 +512,47 @@ def test_no_command_is_printed_if_no_run_counts(run_nightly: NightlyCampaigns, c
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("seeds", "reruns"), [(2, 8), (3, 0), (89, 0), (90, 8)])
-def test_a_small_campaign_does_not_measure_a_frequent_failure(
-    run_nightly: NightlyCampaigns, seeds: int, reruns: int
-) -> None:
-    assert run_nightly("x", seeds) == NEW
-    assert sum(job.number < 0 for job in run_nightly.begun) == reruns
-    assert run_nightly(".", seeds) == GONE
-
-
-@pytest.mark.slow
-def test_a_skipped_measurement_resolves_a_group_only_if_every_result_would() -> None:
-    for (failures, runs), passes, reruns in product([(3, 3), (4, 6), (5, 80)], range(0, 80, 2), (0, 8, 60, 152)):
-        results = (RerunCounts(failures=failed, runs=8, passes=reruns) for failed in range(9))
-        expected = all(is_resolved(tracked_failure(failures, runs, passes, result)) for result in results)
-        assert is_resolved(tracked_failure(failures, runs, passes, RerunCounts(skipped=8, passes=reruns))) == expected
+def test_reruns_get_half_of_the_time_and_a_command_completes_them(run_nightly, cli, monkeypatch) -> None:
+    """Each job takes a second. The 12 groups' examples would use more than half of the campaign's 20."""
+    run_nightly(lambda test: f"x 'write: {test.seed}'", 12)
+    run_nightly(".", 1, "paxos")
+    monkeypatch.setattr(CampaignSession, "seconds", property(lambda _: float(len(run_nightly.begun))))
+    run_nightly.begun.clear()
+    output = cli("campaign raft --name n --no-shrink --keep 0 --for 20s", expect=1).stdout
+    assert [job.number < 0 for job in run_nightly.begun] == [True] * 10 + [False] * 10
+    (command,) = re.findall(r"Resolve: +splitbrain (.*)", output)
+    assert "12 failure groups resolved" in cli(command, expect=0).stdout
 
 
 @pytest.mark.slow
 def test_the_table_is_printed_once_before_failures_are_analyzed(run_nightly: NightlyCampaigns, cli) -> None:
-    run_nightly(lambda test: "x" if test.seed == 0 else "y", 1)
+    letters = iter("xy")  # The run, and the rerun that saves it.
+    run_nightly(".", 1)
+    run_nightly.executor.script = lambda _: next(letters)
     output = cli("campaign raft --no-shrink --seeds 1", expect=1).stdout
     assert output.count("failovers") == 1
     assert output.index("failovers") < output.index("a rerun of raft also found") < output.index("1 × raft")
 
 
-def tracked_failure(failures: int, runs: int, passes: int, repeats: RerunCounts) -> TrackedFailure:
+def tracked_failure(failures: int, runs: int, passes: int) -> TrackedFailure:
     example = Example(cause="", name="", sentence="", test={})
     sample = Sample(test={}, failures=failures, runs=runs, passes=passes)
-    return TrackedFailure(
-        system="", system_name="", examples=(example,), samples=(sample,), rerun_counts=repeats, last_seen=""
-    )
+    return TrackedFailure(system="", system_name="", examples=(example,), samples=(sample,), last_seen="")
 
 
 @pytest.mark.parametrize(("failures", "runs", "missing"), [(3, 3, 3), (1, 10, 190), (1, 4, 76)])
 def test_the_missing_passes_are_reported(failures: int, runs: int, missing: int) -> None:
-    assert missing_passes(tracked_failure(failures, runs, 0, RerunCounts())) == missing
+    assert missing_passes(tracked_failure(failures, runs, 0)) == missing
 
 
-@pytest.mark.parametrize(("of_test", "of_plan"), [(0.3, 0.3), (0.05, 0.05), (0.05, 0.3), (0.02, 0.7), (0.2, 0.02)])
-def test_an_ongoing_bug_is_rarely_marked_resolved(of_test: float, of_plan: float) -> None:
-    """The bug is found in 20 runs, and its plan measured in 8. Then tests and repeats take turns until one fails."""
+@pytest.mark.parametrize("rate", [0.3, 0.2, 0.05, 0.02])
+def test_an_ongoing_bug_is_rarely_marked_resolved(rate: float) -> None:
+    """The bug is found in 20 runs. Then tests pass until one fails."""
     random, wrong, trials = Random(0), 0, 2000
-
-    def passes(rate: float) -> int:
-        return next(runs for runs in range(10**6) if random.random() < rate)
-
     for _ in range(trials):
-        failures, measured = (
-            sum(random.random() < rate for _ in range(n)) for rate, n in ((of_test, 20), (of_plan, 8))
-        )
-        both = min(passes(of_test), passes(of_plan))
-        wrong += failures > 0 and is_resolved(
-            tracked_failure(failures, 20, both, RerunCounts(failures=measured, runs=8, passes=both))
-        )
+        failures = sum(random.random() < rate for _ in range(20))
+        passes = next(runs for runs in count() if random.random() < rate)
+        wrong += failures > 0 and is_resolved(tracked_failure(failures, 20, passes))
     assert wrong / trials <= 0.05
 
 
@@ -562,7 +579,7 @@ def test_the_campaign_of_a_release_is_compared(tmp_path: Path, capsys: pytest.Ca
     fixed = tmp_path / "contention.toml"
     fixed.write_text((released / "contention.toml").read_text().replace("bug =", "# bug ="))
     (absent,) = after_release(fixed, "--seeds", "5")["not_seen"]
-    assert (absent["count_before"], absent["runs_before"], absent["looked"], absent["gone"]) == (3, 4, 10 + 32, True)
+    assert (absent["count_before"], absent["runs_before"], absent["looked"], absent["gone"]) == (3, 4, 10 + 25, True)
 
 
 @pytest.mark.parametrize(

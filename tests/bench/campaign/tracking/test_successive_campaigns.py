@@ -92,22 +92,21 @@ def _passes(draws: int, seed: int) -> bool:
 @pytest.mark.slow
 @pytest.mark.long
 @pytest.mark.usefixtures("in_tmp_path")
-def test_the_printed_command_resolves_a_group_only_with_the_fix(cli, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_rare_failure_is_resolved_by_its_fix_and_not_by_harmless_edits(cli, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PYTHONDONTWRITEBYTECODE", "1")
     monkeypatch.setattr(sys, "dont_write_bytecode", True)
     store = Path("to_resolve.py")
-    buggy, fixed = (STORE.format(bug=bug, draws=1) for bug in ('"forgets" if luck < 0.03 else None', "None"))
-    campaign = "campaign to_resolve.py --faults none --keys 1 --operations 40 --keep 1 -j 1 --no-shrink"
-    store.write_text(buggy)
+    rare = '"forgets" if luck < 0.06 else None'
+    campaign = "campaign to_resolve.py --faults none --keys 1 --operations 40 --keep 1 -j 1 --shrink"
+    store.write_text(STORE.format(bug=rare, draws=1))
     cli(f"{campaign} --seeds 1000 --max-failures 1", expect=1)
 
-    store.write_text(fixed)
-    output = cli(f"{campaign} --seeds 2", expect=1).stdout
-    (command,) = re.findall(r"Resolve: +splitbrain (.*)", output)
-    shutil.copytree("runs", "unfixed", symlinks=True)
-    assert "1 failure group resolved" in cli(command, expect=0).stdout
+    for draws in range(2, 6):
+        shutil.copytree("runs", f"edited-{draws}", symlinks=True)
+        store.write_text(STORE.format(bug=rare, draws=draws))
+        output = cli(f"{campaign} --seeds 1 --runs-dir edited-{draws}", expect=1).stdout
+        assert "still there" in output
+        assert "resolved" not in output
 
-    store.write_text(buggy)
-    output = cli(f"{command} --runs-dir unfixed", expect=1).stdout
-    assert "still there" in output
-    assert "resolve:" not in output.lower()
+    store.write_text(STORE.format(bug="None", draws=1))
+    assert "1 failure group resolved" in cli(f"{campaign} --seeds 1", expect=0).stdout
