@@ -21,12 +21,12 @@ const (
 var (
 	index         = flag.Int("index", 0, "this server's position in -cluster")
 	cluster       = flag.String("cluster", "127.0.0.1:7000", "the endpoints of all servers, separated by commas")
-	enabledBug    = flag.String("bug", "none", "the bug to enable")
+	enabledBug    = flag.String("bug", "none", "the bugs to enable, separated by commas")
 	snapshotEvery = flag.Int("snapshot-every", 1000, "the number of applied entries between snapshots")
 	maxBatch      = flag.Int("max-batch", 64, "the maximum number of entries in one message")
 )
 
-func bug(name string) bool { return *enabledBug == name }
+func bug(name string) bool { return strings.Contains(","+*enabledBug+",", ","+name+",") }
 
 func main() {
 	flag.Parse()

@@ -26,13 +26,13 @@ const (
 )
 
 var (
-	enabledBug    = flag.String("bug", "none", "the bug to enable")
+	enabledBug    = flag.String("bug", "none", "the bugs to enable, separated by commas")
 	snapshotEvery = flag.Int("snapshot-every", 1000, "operations between snapshots")
 	segmentBytes  = flag.Int("segment-bytes", 1<<20, "size of a log segment")
 	maxSessions   = flag.Int("sessions", 1024, "capacity of the client table")
 )
 
-func bug(name string) bool { return *enabledBug == name }
+func bug(name string) bool { return strings.Contains(","+*enabledBug+",", ","+name+",") }
 
 func main() {
 	index := flag.Int("index", 0, "position of this server in -cluster")
