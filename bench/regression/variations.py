@@ -36,6 +36,8 @@ from ..pipeline.run import RunResult
 from ..runner.preparation import resolve
 from ..runner.prepared_run import deploy
 from ..runtimes.registry import runtime_kind_for
+from ..search.coverage_table import CoverageTable
+from ..search.crash_points.planning import first_aim, short_run_of, with_crash_point_plan
 from ..search.risky_settings import Run, with_aim
 
 
@@ -119,7 +121,7 @@ def variations(test: Test, plan: Plan | None = None) -> Iterator[Test]:
     for seed in range(FIRST_SEED, FIRST_SEED + seed_count):
         # Every second run keeps the recorded faults. The others draw their own, unless the test lists them.
         keeps_faults = seed % 2 == 0 and not (is_dense or test.schedule)
-        yield variation(replace(test, plan=plan) if keeps_faults else test, seed)
+        yield variation(replace(test, plan=plan) if keeps_faults else _in_full(test), seed)
 
 
 def variation(test: Test, seed: int) -> Test:
@@ -147,6 +149,16 @@ def shrunk_variations(test: Test, rescaled_count: int) -> Iterator[Test]:
     for number in range(rescaled_count):
         order = test if number % 2 == 0 else orders[number // 2 % len(orders)]
         yield variation(order, FIRST_SEED + number)
+
+
+def _in_full(test: Test) -> Test:
+    """Replace a search's short first run with a whole crash-point run. Its one fault hits few of the bug's windows."""
+    if test.plan is None or test.plan.aim is None:
+        return test
+    unplanned = replace(test, plan=None)
+    short, aim = short_run_of(unplanned), first_aim(unplanned)
+    is_short = short is not None and short.plan == test.plan
+    return with_crash_point_plan(unplanned, aim, CoverageTable()) if is_short and aim else test
 
 
 def _at_all_crash_points(test: Test, run: Run) -> Iterator[RunResult]:

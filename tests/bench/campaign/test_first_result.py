@@ -15,6 +15,7 @@ from splitbrain.bench.campaign.execution.search_jobs import SearchJobs
 from splitbrain.bench.campaign.execution.store import read_rows
 from splitbrain.bench.campaign.session import CampaignSession
 from splitbrain.bench.pipeline.run import store
+from splitbrain.bench.regression.variations import variations
 from splitbrain.bench.search.coverage_table import CoverageTable
 from splitbrain.bench.search.crash_points.planning import first_aim, short_run_of, with_crash_point_plan
 from splitbrain.bench.storage.run_directory import read_cost, read_record
@@ -43,6 +44,11 @@ def started(monkeypatch):
 def test_the_short_run_has_only_a_fault_that_the_user_allows(faults, move):
     short = short_run_of(compacting(faults=faults, servers=3))
     assert (short and short.plan.aim.moves) == (move and ("fill", move))
+
+
+def test_a_short_run_has_variations_that_are_whole_crash_point_runs():
+    short = short_run_of(compacting())
+    assert [each.plan.aim.most > 0 for each in variations(short, short.plan)] == [False, True] * 3
 
 
 def test_only_the_first_job_of_each_external_test_has_a_short_run():
