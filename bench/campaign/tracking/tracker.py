@@ -18,6 +18,7 @@ from msgspec.structs import replace
 
 from splitbrain.errors import SplitbrainError
 from splitbrain.reports.model import legacy
+from splitbrain.reports.model.failure import MISSED_WRITES
 from splitbrain.systems import large_values
 from splitbrain.systems.running.names import is_cluster
 
@@ -288,7 +289,11 @@ def _is_indistinguishable(row: RerunRow, example: Example) -> bool:
     """Return whether the run has the example's anomaly, and is not known to need other kinds of faults."""
     signature, stored = FailureSignature.of(row), signature_of(example, row.system, row.bug)
     kinds = signature.distinguishing_kinds, stored.distinguishing_kinds
-    return signature.origin.across_versions == stored.origin.across_versions and (None in kinds or len({*kinds}) == 1)
+    if None not in kinds and kinds[0] != kinds[1]:
+        return False
+    if {signature.origin.reason, stored.origin.reason} <= {*MISSED_WRITES}:  # Later reads decide between these names.
+        return signature.origin.finder == stored.origin.finder
+    return signature.origin.across_versions == stored.origin.across_versions
 
 
 def _is_reproduction(rerun: RerunRow, example: Example) -> bool:

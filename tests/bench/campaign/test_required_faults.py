@@ -92,6 +92,7 @@ def test_a_fix_is_not_confirmed_while_a_variation_has_the_same_failure():
 
     assert not is_fixed(origin=origin)
     assert not is_fixed(origin=origin, required_kinds=("kill", "network"))
+    assert not is_fixed(origin=Origin("linearizable", "stale read"), required_kinds=("kill",))
     assert is_fixed(origin=origin, required_kinds=("power",))
     assert is_fixed(origin=Origin("linearizable", "duplicate append"), required_kinds=("kill",))
 
