@@ -101,8 +101,9 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_
         shape: For a partition, see docs/reference/faults.md#shapes. For message and packet faults, `requests`,
             `replies` or `servers`; for clock faults, `ahead` or `behind`. Empty means any.
         rate: The probability for each message or packet. For `clock.drift`, the maximum relative error. For `cpu.slow`,
-            the fraction of time stopped. For `links.hold`, the fraction of connections (0 means all). For simulated
-            `power`, 1 loses all unsynced data.
+            the fraction of time stopped. For `links.hold`, the fraction of connections (0 means all). For
+            `files.errors` and `files.full`, the probability that a call fails. For simulated `power`, 1 loses all
+            unsynced data.
         delay: The maximum extra delay of a message or its duplicate, or the delay of packets. For `clock.jump`, the
             maximum jump. For `clients.timeout`, the timeout. For `power`, the disk stall before the server stops. For
             `idle`, the skipped time. For `old-messages`, the interval of redelivery.
