@@ -50,6 +50,12 @@ FAILOVERS: Final = Theme(
 )
 """Each leader leaves just as it is elected or commits, which leaves conflicting logs."""
 
+DIVERGED_LOGS: Final = replace(FAILOVERS, restarts={"nobody": 3, "survivor": 2}, max_requests=(8, 12))
+"""An isolated leader logs more entries than its successors overwrite, and servers restart before their logs grow again.
+
+Only the narrow walks of external servers have this theme.
+"""
+
 RECOVERIES: Final = Theme(
     changes={"actor": 3, "leader": 2, "other": 2},
     endings={"election": 2, "response": 3, "rare": 8, "operations": 2},

@@ -16,7 +16,7 @@ from splitbrain.reports.metrics.search_cost import RunKind
 
 KnobRule = Literal["any", "default", "low", "lowest", "odd low", "even low"]
 """How a run sets the system's knobs (knob_choice.py)."""
-ThemeName = Literal["failovers", "recoveries", "competing leaders"]
+ThemeName = Literal["failovers", "diverged logs", "recoveries", "competing leaders"]
 
 
 @dataclass(frozen=True)
@@ -95,13 +95,14 @@ STORES: Final = Rotation(
         HOT_KEY,
         BRIEF_LARGE_VALUES,
         Variant("drawn", knobs="default"),
+        Variant("narrow", knobs="default", appends=True, theme="diverged logs"),
         Variant("combined", knobs="lowest", appends=True),
         Variant("combined", knobs="even low", appends=True),
         Variant("narrow", knobs="even low", appends=True, theme="recoveries"),
-        Variant("combined", knobs="low"),
         Variant("narrow", appends=True, servers=5),
     ),
     later=(
+        Variant("combined", knobs="low"),
         Variant("narrow", knobs="default"),
         Variant("combined", appends=True, servers=5),
         Variant("aimed", appends=True),

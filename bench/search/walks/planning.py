@@ -27,6 +27,7 @@ from .grammar import Grammar, grammars_of
 
 THEMES: Final[Mapping[ThemeName, themes.Theme]] = {
     "failovers": themes.FAILOVERS,
+    "diverged logs": themes.DIVERGED_LOGS,
     "recoveries": themes.RECOVERIES,
     "competing leaders": themes.COMPETING_LEADERS,
 }

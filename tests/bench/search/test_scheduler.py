@@ -215,7 +215,7 @@ def test_crash_point_injection_stops_early_for_a_program_without_files(tmp_path)
 def test_a_later_walk_has_five_servers_unless_that_is_fixed_or_has_failed():
     def sizes(job=CLUSTER, avoided=()):
         jobs = search(None, Workers(sites=lambda _: RunCoverage(avoided=avoided)), 20, job)
-        return [(test.servers, test.clients, test.keys) for test in of_kind(jobs, "narrow")[3:5]]
+        return [(test.servers, test.clients, test.keys) for test in of_kind(jobs, "narrow")[4:6]]
 
     assert sizes() == [(3, 12, 16), (5, 20, 16)]
     assert sizes(replace(CLUSTER, fixed=("servers", "keys"))) == [(3, 12, 5)] * 2

@@ -1,5 +1,7 @@
 """Narrow and combined walks: what they plan, what they find, and what they leave alone."""
 
+import shutil
+import subprocess
 from collections import Counter
 from itertools import product
 from pathlib import Path
@@ -7,6 +9,7 @@ from pathlib import Path
 import pytest
 import raft_in_c
 from msgspec.structs import replace
+from third_party_data import SERVERS, require
 from traced import needs_tracer
 
 from splitbrain import CombinedStep, Fault, NarrowStep, Outline, Plan, Scene, Test, Trigger, UsageError, run
@@ -210,6 +213,17 @@ def test_a_correct_server_passes_narrow_walks_with_many_failovers(tmp_path, them
 
 
 # Bugs
+
+
+@needs_tracer
+@pytest.mark.slow
+def test_diverged_logs_expose_a_recovery_that_keeps_overwritten_entries(tmp_path):
+    source = require(SERVERS / "kvd")
+    subprocess.run(["cc", "-O1", "-o", tmp_path / "kvd", source / "kvd.c"], check=True)
+    declaration = shutil.copy(source / "kv.py", tmp_path / "diverging_store.py")
+    test = Test(str(declaration), mode="simulated", workload="kv", options={"bug": "replay-keeps-suffix"})
+    walks = (with_narrow_walk(replace(test, seed=seed), "diverged logs") for seed in range(8))
+    assert any(run(walk).grade == "invalid" for walk in walks)  # Most walks find it.
 
 
 @needs_tracer
