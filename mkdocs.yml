@@ -57,7 +57,9 @@ nav:
       - reference/faults.md
       - reference/disks.md
       - reference/workloads.md
+      - reference/simulator.md
       - reference/limits.md
+      - reference/compatibility.md
       - reference/reports.md
       - reference/external-traces.md
       - reference/results.md
