@@ -9,7 +9,8 @@ from msgspec.structs import force_setattr
 class CombinedStep(Struct, frozen=True, omit_defaults=True, repr_omit_defaults=True):
     """One step of a combined walk: it provokes an activity, interrupts it with a fault, and looks for damage.
 
-    docs/explanation/search.md#combined-walks lists the activities, faults and sequels.
+    docs/explanation/search.md#combined-walks lists the activities and faults. The sequels are `read elsewhere`,
+    `promote` and `none`.
 
     Args:
         activity: What the servers are made to do, such as `election`.
