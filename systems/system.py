@@ -83,7 +83,7 @@ class Tolerance:
             off if they need manual repair.
         deploy: Whether external servers may be shut down gracefully, one at a time. `kill` implies this.
         watchdog: Whether an external server may exit by design while `power` blocks its sync: see
-            docs/reference/results.md#disk-stalls.
+            docs/reference/results.md#ignored-failures.
         expiry: Whether an external server's leases, deadlines or TTLs expire by design: see
             docs/reference/results.md#skipped-time.
         disk_errors: Whether the writes and syncs of one external server at a time may fail. It counts against `kill`:
