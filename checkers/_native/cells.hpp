@@ -19,6 +19,7 @@
 #include "lists.hpp"
 #include "models.hpp"
 #include "programs.hpp"
+#include "rows.hpp"
 
 namespace splitbrain {
 
@@ -97,32 +98,32 @@ public:
 
     Cells(Programs& programs, const int32_t* code, const std::vector<int64_t>& initial_row, Meter& meter)
         : reads_keep_state(!partial && !programs.reads_amounts), programs_(programs), code_(code),
-          width_(initial_row.size()), meter_(meter), row_(initial_row), slots_(1024, 0) {
-        intern_row();
-    }
+          rows_(initial_row, meter) {}
 
-    int32_t initial() const { return 0; }
+    int32_t initial() const { return rows_.first(); }
 
     // Returns the next state, or -1 if the operation is illegal.
     int32_t step(int32_t state, int32_t operation) {
         const Instruction* instruction = programs_.begin(code_[operation]);
         const Instruction* end = programs_.end(code_[operation]);
-        const int64_t* row = rows_.data() + static_cast<size_t>(state) * width_;
         // Most programs that fail do so before they change anything.
         for (; !partial && instruction != end && instruction->opcode <= at_most; ++instruction) {
-            if (instruction->opcode == only_if && row[instruction->cell] != instruction->value) return state;
-            if (!passes_test(*instruction, row[instruction->cell])) return -1;
+            const int64_t value = rows_.cell(state, instruction->cell);
+            if (instruction->opcode == only_if && value != instruction->value) return state;
+            if (!passes_test(*instruction, value)) return -1;
         }
         // Reading an amount that is already known is also just a test.
-        for (; !partial && instruction != end && instruction->opcode == read_amount && row[instruction->other] > 0;
-             ++instruction)
-            if (row[instruction->cell] != instruction->value) return -1;
+        for (; !partial && instruction != end && instruction->opcode == read_amount; ++instruction) {
+            if (rows_.cell(state, instruction->other) <= 0) break;
+            if (rows_.cell(state, instruction->cell) != instruction->value) return -1;
+        }
         if (instruction == end) return state;
         // Run the rest of the program on a copy of the row.
-        row_.assign(row, row + width_);
+        rows_.edit(state);
         for (; instruction != end; ++instruction) {
-            const int64_t value = row_[instruction->cell];
-            if (partial && (value == unknown || (instruction->opcode == swap && row_[instruction->other] == unknown))) {
+            const int64_t value = rows_.draft_cell(instruction->cell);
+            const bool swaps_unknown = instruction->opcode == swap && rows_.draft_cell(instruction->other) == unknown;
+            if (partial && (value == unknown || swaps_unknown)) {
                 if (instruction->opcode == only_if) {
                     mark_updates_unknown(instruction + 1, end);
                     break;
@@ -134,19 +135,14 @@ public:
             if (instruction->opcode <= at_most ? !passes_test(*instruction, value) : !apply_update(*instruction))
                 return -1;
         }
-        // Partial rows skip the fast paths above, so test for an unchanged row before hashing it.
-        return partial && std::equal(row_.begin(), row_.end(), rows_.data() + static_cast<size_t>(state) * width_)
-                   ? state
-                   : intern_row();
+        return rows_.commit();
     }
 
     bool is_read_only(int32_t operation) const { return programs_.read_only[code_[operation]]; }
     // Equal for interchangeable operations.
     int32_t identity(int32_t operation) const { return code_[operation]; }
 
-    uint64_t bytes() const {
-        return rows_.capacity() * sizeof(int64_t) + slots_.capacity() * sizeof(int32_t) + programs_.lists.bytes();
-    }
+    uint64_t bytes() const { return rows_.bytes() + programs_.lists.bytes(); }
 
 private:
     template <class Model>
@@ -162,9 +158,9 @@ private:
         }
     }
 
-    // Applies an update to `row_`, and returns whether it is legal.
+    // Applies an update to the draft, and returns whether it is legal.
     bool apply_update(const Instruction& instruction) {
-        int64_t &value = row_[instruction.cell], &other = row_[instruction.other];
+        int64_t &value = rows_.draft_cell(instruction.cell), &other = rows_.draft_cell(instruction.other);
         Lists& lists = programs_.lists;
         switch (instruction.opcode) {
             case put: value = instruction.value; return true;
@@ -201,7 +197,7 @@ private:
     // The same if the cell, or the one that it is swapped with, is unknown.
     // Every test may pass, and a test for equality reveals the value.
     bool apply_to_unknown(const Instruction& instruction) {
-        int64_t &value = row_[instruction.cell], &other = row_[instruction.other];
+        int64_t &value = rows_.draft_cell(instruction.cell), &other = rows_.draft_cell(instruction.other);
         if (instruction.opcode == is_equal || instruction.opcode == put) value = instruction.value;
         if (instruction.opcode == swap) std::swap(value, other);
         if (instruction.opcode == read_amount) {
@@ -215,68 +211,18 @@ private:
     void mark_updates_unknown(const Instruction* instruction, const Instruction* end) {
         for (; instruction != end; ++instruction) {
             if (instruction->is_test()) continue;
-            row_[instruction->cell] = unknown;
+            rows_.draft_cell(instruction->cell) = unknown;
             if (instruction->opcode == swap || instruction->opcode == change_amount ||
                 instruction->opcode == read_amount)
-                row_[instruction->other] = unknown;
+                rows_.draft_cell(instruction->other) = unknown;
         }
     }
 
     static int32_t list_id(int64_t value) { return static_cast<int32_t>(empty_list - value); }
 
-    // Interns `row_` and returns its state number.
-    int32_t intern_row() {
-        size_t slot = find_slot();
-        if (slots_[slot]) return slots_[slot] - 1;
-        if (count_ * 2 > slots_.size()) {
-            grow();
-            slot = find_slot();
-        }
-        if (count_ >= never) throw LimitReached{StopReason::memory};  // `never` is INT32_MAX.
-        rows_.insert(rows_.end(), row_.begin(), row_.end());
-        slots_[slot] = static_cast<int32_t>(++count_);
-        return slots_[slot] - 1;
-    }
-
-    size_t find_slot() const {
-        size_t slot = hash_of(row_.data()) & (slots_.size() - 1);
-        for (; slots_[slot]; slot = (slot + 1) & (slots_.size() - 1)) {
-            const int64_t* stored = rows_.data() + static_cast<size_t>(slots_[slot] - 1) * width_;
-            if (std::equal(row_.begin(), row_.end(), stored)) break;
-        }
-        return slot;
-    }
-
-    // A multiply-and-fold hash.
-    uint64_t hash_of(const int64_t* row) const {
-        uint64_t hash = 0x9e3779b97f4a7c15;
-        for (size_t i = 0; i < width_; ++i) {
-            const auto product =
-                static_cast<unsigned __int128>(hash ^ static_cast<uint64_t>(row[i])) * 0xd6e8feb86659fd93u;
-            hash = static_cast<uint64_t>(product) ^ static_cast<uint64_t>(product >> 64) ^ hash >> 29;
-        }
-        return hash;
-    }
-
-    void grow() {
-        const size_t size = slots_.size() * 2;
-        slots_ = {};  // The table is rebuilt from the rows.
-        slots_ = filled_vector<int32_t>(size, 0, meter_);
-        for (size_t i = 0; i < count_; ++i) {
-            meter_.poll_limits();
-            size_t slot = hash_of(rows_.data() + i * width_) & (size - 1);
-            while (slots_[slot]) slot = (slot + 1) & (size - 1);
-            slots_[slot] = static_cast<int32_t>(i + 1);
-        }
-    }
-
     Programs& programs_;
     const int32_t* code_;
-    const size_t width_;
-    Meter& meter_;
-    std::vector<int64_t> rows_, row_;  // all states, concatenated; the working row
-    std::vector<int32_t> slots_;       // hash table of state numbers plus 1; 0 is empty
-    size_t count_ = 0;
+    Rows rows_;
 };
 
 // The model for a segment of a history. Unless the segment starts the history, all cells are initially unknown.
@@ -289,13 +235,15 @@ public:
           model(whole.programs_, code_.data(), from_initial ? whole.programs_.row : unknown_row(whole), meter) {}
 
 private:
-    static std::vector<int64_t> unknown_row(const Cells<false>& whole) { return std::vector(whole.width_, unknown); }
+    static std::vector<int64_t> unknown_row(const Cells<false>& whole) {
+        return std::vector(whole.programs_.row.size(), unknown);
+    }
 
     const std::vector<int32_t> code_;
 
 public:
     Cells<true> model;
-    const std::vector<int32_t> starts{0};  // the possible initial states: only the first row
+    const std::vector<int32_t> starts{model.initial()};  // the possible initial states: only the first row
 };
 
 }  // namespace splitbrain
