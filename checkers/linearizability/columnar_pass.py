@@ -42,7 +42,7 @@ MIN_OPERATIONS = 500
 OBJECT_CONFIGURATIONS_PER_OPERATION = 50
 """Configurations per operation for those models. They cost about as much as preparing one operation in Python."""
 
-_SEARCHABLE_KINDS = ("", "string", "set", "counter")  # "" is a model without a specialized engine.
+_SEARCHABLE_KINDS = ("", "string", "set", "counter", "multi-register", "transactions")
 """The kinds of model that a short search usually decides. Queues are excluded, because they allow too many orders."""
 
 
@@ -148,12 +148,12 @@ def _check_tags(history: Columns, clock: Deadline, known: ColumnarResult) -> Non
 
 def _can_search_columns(model: Model, history: History) -> bool:
     """Return whether the columns suffice for this model, and the history is long enough to benefit."""
-    kind = kind_of(model)
     return (
         kernel.NATIVE
         and len(history) >= MIN_OPERATIONS
         and model.partition in (Model.partition, one_object)
-        and (kind == "set" or (type(model.step) is CompiledStep and kind in _SEARCHABLE_KINDS))
+        and type(model.step) is CompiledStep
+        and kind_of(model) in _SEARCHABLE_KINDS
         and history.is_whole
         and {f for f, _ in history.counts} <= model.functions
     )

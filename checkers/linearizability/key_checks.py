@@ -24,9 +24,9 @@ from splitbrain.histories.column_functions import distinct, rows_with
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 from splitbrain.histories.time_limit import OutOfTimeError
-from splitbrain.support.cores import cores
+from splitbrain.support.advice import TIME_OPTION
 from splitbrain.support.garbage_collection import without_collector
-from splitbrain.support.memory_limit import has_memory_limit
+from splitbrain.support.threads import search_threads
 
 from ..anomaly_names import anomaly_name
 from ..checker import Budget
@@ -197,8 +197,7 @@ def _search_further(
     if not undecided or clock.spent():
         return
 
-    # Only native searches run in parallel. Under a memory limit, starting a thread may fail.
-    workers = min(len(undecided), cores()) if kernel.NATIVE and not has_memory_limit() else 1
+    workers = search_threads(len(undecided)) if kernel.NATIVE else 1  # Only native searches run in parallel.
     # Threads have a separate flag, so that Ctrl-C stops them without cancelling the caller's budget.
     stop = bytearray(1) if workers > 1 else clock.budget.stop
     waiting = len(undecided)
@@ -256,14 +255,18 @@ def decide(
     stop: bytearray | None = None,
 ) -> EngineResult:
     """Check the relevant operations of one object. Verify any linearization before returning it."""
-    from .verify import is_linearization
+    from .verify import VerificationTimeoutError, is_linearization
 
     model = model.specialised(operations) if model.specialised else model
+    clock = Deadline(budget if stop is None else replace(budget, stop=stop))
     result = choose.decide(model, operations, budget, engine, stop)
-    if result.validity is Validity.VALID and not is_linearization(model, operations, result.order):
+    try:
+        if result.validity is not Validity.VALID or is_linearization(model, operations, result.order, clock):
+            return result
         reason = "the engine returned an invalid linearization, which is a bug in the checker"
-        return structs.replace(result, validity=Validity.UNKNOWN, reason=reason)
-    return result
+    except VerificationTimeoutError:
+        reason = f"an order was found, but could not be verified in time: increase {TIME_OPTION}"
+    return structs.replace(result, validity=Validity.UNKNOWN, reason=reason)
 
 
 def _local_counterexamples(
@@ -387,7 +390,7 @@ def _reason(model: Model, operations: Sequence[Operation], result: EngineResult,
     if result.validity is not Validity.UNKNOWN:
         return result.reason
     if result.order:
-        return result.reason  # The engine's order failed verification.
+        return result.reason  # The engine's order was not verified.
     reached = next((each for each in operations if each.index == result.reached), None)
     progress = "" if result.engine == "porcupine" else "; the search had just started"
     if reached is not None:

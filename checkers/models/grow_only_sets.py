@@ -4,8 +4,8 @@
 elements. The *culprit* is the operation that made the history non-linearizable.
 """
 
-from collections.abc import Hashable, Iterable, Sequence, Set
-from typing import cast
+from collections.abc import Hashable, Iterable, Mapping, Sequence, Set
+from typing import Final, cast
 
 from msgspec.structs import replace
 
@@ -13,10 +13,14 @@ from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 from splitbrain.support.loading import resolve
 
+from .bytecode import ALWAYS_FAILS, CompiledStep, Instruction, Opcode
 from .model import ANY, Adapted, Anomaly, Model, State, Step, unnamed
 from .operation_names import functions, outputs_of, renamed
 from .step_kinds import kind
 from .values import canonical, format_model_value
+
+SIZE: Final = ("size",)
+"""The cell that holds the number of elements."""
 
 
 def grow_only_set() -> Model:
@@ -25,7 +29,7 @@ def grow_only_set() -> Model:
         name="set",
         functions=frozenset({"add", "read"}),
         initial=frozenset(),
-        step=step,
+        step=CompiledStep(step, program, cells, rest=0, agrees=agrees),
         is_read=lambda operation: operation.f == "read",
         observes=observes,
         narrowed=narrowed,
@@ -66,6 +70,39 @@ def step(state: State, operation: Operation) -> tuple[Step, ...]:
     return ((ANY, elements if added in elements else elements | {added}),)
 
 
+def program(operation: Operation) -> Sequence[Instruction]:
+    """Compile the operation (bytecode.py). An element's cell holds 1 while it is in the set, and otherwise 0."""
+    if operation.f != "read":
+        return update_program(operation.input, is_added=True)
+    if operation.outcome != "ok":
+        return ()
+    response = operation.output
+    if not isinstance(response, tuple) or len(elements_of(response)) < len(response):
+        return ALWAYS_FAILS
+    are_present = (Instruction(Opcode.IS, cell_of(element), 1) for element in response)
+    return [Instruction(Opcode.IS, SIZE, len(response)), *are_present]
+
+
+def update_program(element: Value, *, is_added: bool) -> Sequence[Instruction]:
+    """Compile the addition or removal of an element, which does nothing if the set is already as requested."""
+    cell = cell_of(element)
+    return (
+        Instruction(Opcode.WHERE, cell, int(not is_added)),
+        Instruction(Opcode.PUT, cell, int(is_added)),
+        Instruction(Opcode.ADD, SIZE, 1 if is_added else -1),
+    )
+
+
+def cell_of(element: Value) -> object:
+    """Return the name of an element's cell."""
+    return "element", canonical(element)
+
+
+def cells(elements: frozenset[Hashable]) -> Mapping[object, object]:
+    """Return the cell contents for a state."""
+    return {SIZE: len(elements), **{("element", element): 1 for element in elements}}
+
+
 def agrees(response: Value, allowed: Hashable) -> bool:
     """Return whether the result lists each element of the state exactly once, and nothing else."""
     assert isinstance(allowed, frozenset)
@@ -85,8 +122,8 @@ def observes(operation: Operation, mutator: Operation) -> bool:
 
 
 def narrowed(operation: Operation, elements: Set[Hashable]) -> Operation | None:
-    """Restrict a read's result to `elements`. Return None for an add of any other element."""
-    if operation.f == "add":
+    """Restrict a read's result to `elements`. Return None for an operation on any other element."""
+    if operation.f != "read":
         return operation if canonical(operation.input) in elements else None
     if not isinstance(operation.output, tuple):
         return operation

@@ -15,6 +15,7 @@ from splitbrain.histories.operation import Operation, Value
 
 from .bytecode import ALWAYS_FAILS, CompiledStep, Elements, Instruction, Opcode, as_elements
 from .model import ANY, Adapted, Model, State, Step
+from .step_kinds import kind
 from .transaction_responses import unrequested_step
 from .values import canonical, format_model_value, same
 
@@ -43,6 +44,7 @@ def multi_register() -> Model:
     )
 
 
+@kind("multi-register")
 def step(state: State, operation: Operation) -> tuple[Step, ...]:
     """Run the transaction's steps in order. The allowed output is the tuple of read values."""
     # A state is a sorted tuple of (key, value) pairs. `canonical` keeps 1, 1.0 and true apart.

@@ -1,6 +1,6 @@
 """A set with `remove` or `contains`. Unless the whole set is read, each element is checked as a separate object."""
 
-from collections.abc import Hashable
+from collections.abc import Hashable, Sequence
 from dataclasses import replace as replace_data
 from typing import Final
 
@@ -12,9 +12,10 @@ from splitbrain.histories.operation import Operation, Value
 from splitbrain.support.advice import Advice, spelled
 
 from . import grow_only_sets
+from .bytecode import ALWAYS_FAILS, CompiledStep, Instruction, Opcode
 from .model import Adapted, Model, Step
 from .operation_names import functions, have_no_input, map_operations
-from .step_kinds import kind_of
+from .step_kinds import kind, kind_of
 from .values import canonical, format_model_value, same
 
 _CHANGES: Final = ("add", "remove")
@@ -38,14 +39,14 @@ def adapt(model: Model, history: History) -> Adapted:
         model.name,
         {"read", "contains", *_CHANGES},
         model.initial,
-        _step,
+        CompiledStep(_step, _program, grow_only_sets.cells, rest=0, agrees=_agrees),
         is_read=lambda each: each.f not in _CHANGES or (each.outcome == "ok" and each.output is False),
         observes=_observes,
         agrees=_agrees,
         describe_state=model.describe_state,
     )
     if "read" in functions(history):
-        return Adapted(whole, history)
+        return Adapted(replace_data(whole, narrowed=model.narrowed), history)
     # For a single element, the state after an add or remove does not depend on the state before: it is a reset.
     by_element = replace_data(whole, partition=_element, is_reset=lambda each: each.f in _CHANGES, blind=_blind)
     elements = {(operation.key, canonical(operation.input)) for operation in history}
@@ -78,6 +79,7 @@ def _with_booleans(history: History) -> History:
     return map_operations(history, normalized)
 
 
+@kind("set")
 def _step(elements: frozenset[Hashable], operation: Operation) -> tuple[Step, ...]:
     """A change returns whether it changed the set, or nothing."""
     if operation.f == "read":
@@ -87,6 +89,20 @@ def _step(elements: frozenset[Hashable], operation: Operation) -> tuple[Step, ..
         return ((element in elements, elements),)
     after = elements | {element} if operation.f == "add" else elements - {element}
     return (len(after) != len(elements), after), (None, after)
+
+
+def _program(operation: Operation) -> Sequence[Instruction]:
+    """Compile the operation, with the cells of a grow-only set."""
+    if operation.f == "read":
+        return grow_only_sets.program(operation)
+    is_added = operation.f == "add"
+    update = grow_only_sets.update_program(operation.input, is_added=is_added) if operation.f in _CHANGES else ()
+    if operation.outcome != "ok" or (operation.f in _CHANGES and operation.output is None):
+        return update
+    if not isinstance(operation.output, bool):
+        return ALWAYS_FAILS
+    was_present = not operation.output if is_added else operation.output
+    return [Instruction(Opcode.IS, grow_only_sets.cell_of(operation.input), int(was_present)), *update]
 
 
 def _agrees(response: Value, allowed: Hashable) -> bool:

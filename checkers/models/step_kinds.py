@@ -1,4 +1,4 @@
-"""Labels the step functions of bundled models, so that specialized engines can recognize them.
+"""Labels the step functions of bundled models, so that specialized engines and the verifier can recognize them.
 
 The label is on the function instead of the model, so that replacing a model's step disables the specialized engine.
 """
@@ -6,13 +6,14 @@ The label is on the function instead of the model, so that replacing a model's s
 from collections.abc import Callable
 from types import FunctionType
 from typing import Final, TypeVar
+from weakref import WeakKeyDictionary
 
 from .bytecode import CompiledStep
 from .model import Model
 
 F = TypeVar("F")
 
-_KINDS: Final[dict[object, str]] = {}
+_KINDS: Final[WeakKeyDictionary[object, str]] = WeakKeyDictionary()  # Some steps are closures.
 
 
 def kind(name: str) -> Callable[[F], F]:

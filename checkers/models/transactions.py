@@ -14,6 +14,7 @@ from splitbrain.histories.operation import Operation, Value
 
 from .bytecode import ALWAYS_FAILS, CompiledStep, Instruction, Opcode
 from .model import ANY, Model, State, Step, one_object
+from .step_kinds import kind
 from .values import canonical
 
 
@@ -25,6 +26,7 @@ def transactions(initial: Value = "") -> Model:
     - `swap` takes two keys and returns their new values, or nothing.
     """
 
+    @kind("transactions")
     def step(state: State, operation: Operation) -> tuple[Step, ...]:
         assert isinstance(state, tuple)
         contents = dict(state)

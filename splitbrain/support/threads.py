@@ -41,6 +41,11 @@ def checker_threads(operations: int) -> int:
     return _at_most(operations // OPERATIONS_PER_THREAD)
 
 
+def search_threads(keys: int) -> int:
+    """Return the number of threads for the long searches of hard keys."""
+    return _at_most(keys)
+
+
 def _at_most(useful: int) -> int:
     # Each thread reserves about 70 MB of address space for its stack and heap, which `ulimit -v` counts.
     if useful <= 1 or not _ALLOWED.get() or has_memory_limit():

@@ -164,8 +164,7 @@ def linked_keys(count: int, is_invalid: bool, *, model: str) -> Iterator[Step]:
         if number % 2 == 0:
             values |= dict.fromkeys(keys, FIRST_VALUE + number)
         elif is_invalid and is_late(number - 1, count):
-            keys = [0, keys[0]]
-            values[0] = FIRST_VALUE
+            values[keys[0]] -= 20
         pairs = [[key, values[key]] for key in keys]
         if model == "transactions":
             yield Step("multi_get", keys, [values[key] for key in keys]) if number % 2 else Step("multi_put", pairs)

@@ -156,6 +156,8 @@ def from_elements(
         if (key in recent_elements) != (key in culprit_elements)
     ]
     for element in disputed:
+        if clock.spent():
+            break
         part = _narrowed(model, present, {operation.index for operation in present}, (element,))
         if fails(model, part.forms, clock):
             evidence = _confirmed(model, operations, present, part, None, clock)

@@ -16,7 +16,7 @@ from ...models.values import same
 from ...verdict import Evidence, PossibleState, StuckPoint
 from ..engines.engine import EngineResult
 from ..partial_linearization.dead_end import DeadEnd, Refusal, return_of
-from ..partial_linearization.find import Order, longest_order
+from ..partial_linearization.find import LargeStateError, Order, longest_order
 from ..partial_linearization.state_text import expected_text, state_text
 from ..remaining_budget import Deadline
 from .allowed_responses import allowed_responses
@@ -115,6 +115,8 @@ def _from_dead_end(
     suspect = next(operation for operation in operations if operation.index == proof.culprit) if proof else culprit
     try:
         order = longest_order(model, operations, overall, suspect, partial=result.partial)
+    except LargeStateError:
+        return proof
     except Exception:  # A user's model meets states here that the verdict did not need.
         if model.is_own:
             return proof

@@ -51,9 +51,12 @@ def omissions_are_sound(model: Model, operations: Sequence[Operation], evidence:
             return False
         if open_at_cut and operation.return_ is not None:  # Step 1 requires it to be pending.
             return False
-    return _is_relaxed_soundly(model, originals, evidence) and _is_nothing_missed(
-        model, operations, originals, forms, cut
-    )
+    if not _is_relaxed_soundly(model, originals, evidence):
+        return False
+    if evidence.elements is not None and model.narrowed is not None:  # Step 6 omits operations on other elements.
+        elements = {*map(canonical, evidence.elements)}
+        operations = [each for each in operations if model.is_read(each) or model.narrowed(each, elements)]
+    return _is_nothing_missed(model, operations, originals, forms, cut)
 
 
 def _is_relaxed_soundly(model: Model, originals: Mapping[int, Operation], evidence: Evidence) -> bool:

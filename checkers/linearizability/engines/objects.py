@@ -20,13 +20,14 @@ from splitbrain.histories.columns import OUTCOMES, Columns
 from splitbrain.histories.operation import Value
 
 from ...models.model import Model
+from ...models.step_kinds import kind_of
 from . import kernel
 from .cells import CellColumns, cell_columns
 from .columns import TableColumns, Times, table_columns
 from .meter import Limits
 
 MIN_AVERAGE_OCCURRENCES: Final = 8
-"""A model without programs is searched here only if each distinct operation occurs this often on average."""
+"""A set, or a model without programs, is searched here only if each distinct operation occurs this often on average."""
 
 MAX_STATES: Final = 2_000
 """Maximum number of model states in that search."""
@@ -71,12 +72,15 @@ def columns_of(model: Model, history: Columns, rows: "array[int]", limits: Limit
     example_of_row, first_rows = group_equal_rows(
         *(take_rows(column, rows) for column in (history.f, history.outcome, history.input, history.output))
     )
+    has_repeats = len(first_rows) * MIN_AVERAGE_OCCURRENCES <= len(rows)
+    if kind_of(model) == "set" and not has_repeats:  # Its specialized engine needs no search if elements are unique.
+        return None
     examples = history.operations(take_rows(rows, first_rows))
     # One example may stand for all rows, so `repeats` makes the overflow check allow for that.
     columns: CellColumns | TableColumns | None = cell_columns(model, examples, repeats=len(rows) + 1)
     if columns is None:
         # With its own `beside`, a step has further inputs, such as the process, which the grouping above ignores.
-        if model.beside is not Model.beside or len(examples) * MIN_AVERAGE_OCCURRENCES > len(rows):
+        if model.beside is not Model.beside or not has_repeats:
             return None
         columns = table_columns(model, examples, MAX_STATES, limits)
     times = Times(take_rows(history.call, rows), take_rows(history.return_, rows))

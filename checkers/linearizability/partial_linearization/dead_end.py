@@ -12,7 +12,7 @@ from heapq import heappop, heappush
 from itertools import count
 from math import inf
 from operator import itemgetter
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
 from splitbrain.histories.operation import Operation
 
@@ -20,9 +20,6 @@ from ...models.model import Model, State
 from ...models.values import canonical, same
 from ...verdict import weakened
 from ..remaining_budget import Deadline
-
-MAX_STEPS: Final = 10_000
-"""Maximum number of steps of the model in one search."""
 
 
 @dataclass(frozen=True)
@@ -100,6 +97,7 @@ class DeadEndSearch:
         states: Sequence[State],
         known: Sequence[Operation],
         clock: Deadline,
+        max_steps: int,
     ) -> None:
         self._model = model
         self.stuck = stuck
@@ -120,7 +118,7 @@ class DeadEndSearch:
         # Best-first search: extend the most promising path by each operation that may come next.
         self._seed(states, known)
         # The time limit applies only once there is a state to report.
-        while self._queue and self._steps < MAX_STEPS and not (self._attempts and clock.spent()):
+        while self._queue and self._steps < max_steps and not (self._attempts and clock.spent()):
             pending_count, _, _, path = heappop(self._queue)
             for operation in self._enabled_operations(path):
                 for longer in self._extended(path, operation):

@@ -8,10 +8,10 @@ Reports show this order and its *dead end*: the operation that cannot follow (`s
 """
 
 from bisect import bisect_left
-from collections import deque
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cache
+from itertools import takewhile
 from typing import Any, Final
 
 from msgspec import Struct
@@ -23,13 +23,26 @@ from ...models.values import canonical
 from ...verdict import Validity, weakened
 from ..engines.choose import decide
 from ..prepare import relevant
-from ..remaining_budget import STEPS_PER_CLOCK_READ, Deadline
+from ..remaining_budget import Deadline
+from ..replay import replay_of
 from ..ties import with_client_order
-from ..verify import is_linearization
+from ..verify import VerificationTimeoutError, is_linearization, until_deadline
 from .dead_end import DeadEnd, DeadEndSearch, return_of
 
 WINDOW_OPERATIONS: Final = 60
 """Number of operations at the end of an order whose states are recorded, and which may be reordered."""
+
+MIN_WINDOW_OPERATIONS: Final = 10
+MAX_WINDOW_COST: Final = 100_000
+"""The window shrinks until its steps copy at most this many elements, but not below that many operations."""
+
+MAX_SEARCH_STEPS: Final = 10_000
+MAX_SEARCH_COST: Final = 500_000
+"""The search for the dead end is limited to this many steps of the model, and to this many copied elements."""
+
+
+class LargeStateError(Exception):
+    """The states at the end of the order are too large to list."""
 
 
 class Point(Struct, frozen=True):
@@ -46,6 +59,8 @@ class Order(Struct, frozen=True):
     operations: Sequence[Operation]
     points: Sequence[Point]
     dead_end: DeadEnd | None = None
+    step_cost: int = 1
+    """The number of elements that a step copies at the first of the `points`."""
 
 
 def longest_order(
@@ -60,7 +75,7 @@ def longest_order(
 
     `suspect` is a guess at where the order ends, and only saves time. `before` preserves each client's order where
     equal timestamps make its operations overlap (`ties.overlap_ties`). `partial` is the order with which the checker's
-    search got stuck; only its end is searched again.
+    search got stuck; only its end is searched again. Raises LargeStateError.
     """
     operations = relevant(model, operations)
     # The beginning of a register's `partial` may have used up a timed-out write, without which a valid read gets stuck.
@@ -71,7 +86,7 @@ def longest_order(
         proposed, stuck = _until_first_failure(model, operations, before, clock, suspect)
         model = model.specialised(operations) if model.specialised else model
         order = _accepted_prefix(model, proposed, clock)
-    except TimeoutError:
+    except VerificationTimeoutError:
         return None
     if stuck is not None:
         order = _to_dead_end(model, operations, before, order, stuck, clock)
@@ -120,7 +135,7 @@ def _until_first_failure(
             awaited = {later: earlier for later, earlier in before.items() if earlier in present}
             result = decide(with_client_order(fitted, awaited), part, clock.left())
         if result.validity is Validity.UNKNOWN or clock.spent():
-            raise TimeoutError
+            raise VerificationTimeoutError
         return result.order if result.validity is Validity.VALID else None
 
     possible, impossible = 0, len(returns) + 1  # Response counts of a linearizable and a failing prefix.
@@ -149,13 +164,20 @@ def _prefix_in_client_order(order: Sequence[int], before: Mapping[int, int]) -> 
 
 def _accepted_prefix(model: Model, proposed: Sequence[Operation], clock: Deadline) -> Order:
     """Return the longest prefix that the model accepts. The engine did not see the responses after its cut."""
-    last: deque[Point] = deque(maxlen=WINDOW_OPERATIONS)
-    length = 0
-    for length, point in enumerate(_points(model, (model.initial,), proposed), 1):
-        last.append(point)
-        if length % STEPS_PER_CLOCK_READ == 0 and clock.spent():
-            raise TimeoutError
-    return Order(proposed[:length], tuple(last))
+    accepted = [*takewhile(replay_of(model, proposed).apply, until_deadline(proposed, clock))]
+
+    # Only the last operations need whole states, and larger states allow fewer of them.
+    skipped = max(0, len(accepted) - WINDOW_OPERATIONS)
+    replay = replay_of(model, accepted)
+    for operation in until_deadline(accepted[:skipped], clock):
+        replay.apply(operation)
+    step_cost = max(1, replay.step_cost())
+    window = min(WINDOW_OPERATIONS, MAX_WINDOW_COST // step_cost)
+    if window < MIN_WINDOW_OPERATIONS:
+        raise LargeStateError
+    for operation in accepted[skipped:-window]:
+        replay.apply(operation)
+    return Order(accepted, tuple(_points(model, replay.states(), accepted[-window:])), step_cost=step_cost)
 
 
 def _points(model: Model, states: tuple[State, ...], operations: Iterable[Operation]) -> Iterator[Point]:
@@ -182,7 +204,8 @@ def _to_dead_end(
     states = order.points[0].before if order.points else (model.initial,)
     placed = {operation.index for operation in fixed}
     free = [operation for operation in operations if operation.index not in placed]
-    search = DeadEndSearch(model, free, before, stuck, states, order.operations[len(fixed) :], clock)
+    max_steps = min(MAX_SEARCH_STEPS, MAX_SEARCH_COST // order.step_cost)
+    search = DeadEndSearch(model, free, before, stuck, states, order.operations[len(fixed) :], clock, max_steps)
     dead_end = DeadEnd(stuck, search.unplaced, search.refusals, search.is_complete and not fixed)
     return Order(
         (*fixed, *search.longest), tuple(_points(model, states, search.longest))[-WINDOW_OPERATIONS:], dead_end

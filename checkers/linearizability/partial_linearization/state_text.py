@@ -34,6 +34,8 @@ def expected_text(model: Model, state: State, operation: Operation) -> str:
 
 def value_text(value: object) -> str:
     """Format a state or an output. Sets are sorted, so that reports are deterministic."""
+    if type(value) is int:  # `dumps` would dominate the time for a large state.
+        return str(value)
     if isinstance(value, frozenset):
         return f"{{{', '.join(sorted(map(value_text, value)))}}}"
     if isinstance(value, tuple) and not hasattr(value, "_fields"):  # A named tuple keeps its repr.

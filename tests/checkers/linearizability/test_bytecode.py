@@ -1,5 +1,6 @@
 """Bundled models as programs in native code, against their own steps."""
 
+from array import array
 from collections.abc import Callable
 from dataclasses import replace
 
@@ -50,6 +51,28 @@ def test_segment_search_agrees_with_full_search() -> None:
                 assert answer.valid is kernel.search(columns, method=SearchMethod.BREADTH).valid, operations
                 found += answer.method is SearchMethod.SEGMENT and answer.since != 0
     assert found > 40
+
+
+def spread(columns: CellColumns, gap: int) -> CellColumns:
+    """Put unused cells between the used ones, so that native code stores each row as a tree."""
+    instructions = columns.instructions[:]
+    for index in range(1, len(instructions), 2):  # The second and fourth number of an instruction are cells.
+        instructions[index] *= gap
+    row = array("q", [0]) * (gap * len(columns.row))
+    row[::gap] = columns.row
+    return msgspec.structs.replace(columns, instructions=instructions, row=row)
+
+
+@pytest.mark.slow_except("mutable set")
+@pytest.mark.parametrize("name", KINDS)
+def test_wide_rows_are_searched_like_narrow_ones(name: str) -> None:
+    model = KINDS[name].model
+    compiled = (cell_columns(model, relevant(model, operations)) for operations in histories(name, 100, most=30))
+    for columns in filter(None, compiled):
+        expected = kernel.search(columns, stall_threshold=1)
+        for gap in 5, 33, 700:
+            result = kernel.search(spread(columns, gap), stall_threshold=1)
+            assert (result.valid, result.configurations) == (expected.valid, expected.configurations)
 
 
 def test_overriding_step_discards_the_bytecode() -> None:

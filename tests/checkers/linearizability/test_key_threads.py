@@ -1,5 +1,6 @@
 """Keys are checked in parallel, with the same result on any number of threads."""
 
+import threading
 from functools import cache
 from random import Random
 
@@ -22,6 +23,7 @@ from splitbrain.checkers.models.catalogue import model_of
 from splitbrain.checkers.verdict import Validity
 from splitbrain.histories import general_reader
 from splitbrain.histories.history import History
+from splitbrain.support import threads
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(not kernel.NATIVE, reason="there is no native code here")]
 
@@ -92,12 +94,32 @@ def test_a_hard_key_gets_all_the_memory_if_its_share_is_too_small(monkeypatch: p
         return EngineResult(Validity.INVALID) if has_room else EngineResult(Validity.UNKNOWN, limit=StopReason.MEMORY)
 
     monkeypatch.setattr(key_checks, "decide", decide)
-    monkeypatch.setattr(key_checks, "cores", lambda: 8)
+    monkeypatch.setattr(key_checks, "search_threads", lambda keys: keys)
     results = dict.fromkeys("xyz", EngineResult(Validity.UNKNOWN))
     key_checks._search_further(
         model_of("kv"), dict.fromkeys("xyz", ()), results, Deadline(Budget(None, bytes=2**30)), None
     )
     assert {result.validity for result in results.values()} == {Validity.INVALID}
+
+
+def test_only_the_command_line_searches_hard_keys_on_threads(monkeypatch: pytest.MonkeyPatch) -> None:
+    used = set()
+
+    def decide(*_):
+        used.add(threading.current_thread())
+        return EngineResult(Validity.VALID)
+
+    def search():
+        results = dict.fromkeys("xy", EngineResult(Validity.UNKNOWN))
+        key_checks._search_further(model_of("kv"), dict.fromkeys("xy", ()), results, UNLIMITED, None)
+
+    monkeypatch.setattr(key_checks, "decide", decide)
+    monkeypatch.setattr(threads, "cores", lambda: 2)
+    search()
+    assert used == {threading.current_thread()}
+    with threads.native_threads():
+        search()
+    assert len(used) > 1
 
 
 def test_an_interrupt_ends_searches_that_have_no_limit() -> None:

@@ -17,10 +17,11 @@ from splitbrain.checkers.linearizability.engines.columns import Table, TableColu
 from splitbrain.checkers.linearizability.engines.search_result import ALL_RULES, PruningRule, SearchMethod
 from splitbrain.checkers.linearizability.prepare import relevant
 from splitbrain.checkers.linearizability.verify import is_linearization
-from splitbrain.checkers.models import Model, by_name
+from splitbrain.checkers.models import Model, by_name, mutable_sets
 from splitbrain.checkers.models.bank import bank
 from splitbrain.checkers.models.model import ANY
 from splitbrain.checkers.models.multi_register import steps as steps_of
+from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
 Ask = Callable[[random.Random], tuple[str, Value]]
@@ -64,7 +65,19 @@ CHANGES: Final = random_request(add=(1, 2, -1, 0), inc=(None, 2), decr=(None, 1)
 FOUND: Final = (((0, 3), (1, 3)), ((1, 0),), ((0, 5), (1, 1), (2, 3)), ())
 VERSIONS: Final = (None, (0, None), (1, 0), (2, 1), (2, None), 1)
 
+ELEMENTS: Final = (1, 2, True, None)
+SETS: Final = ((), (1,), (2, 1), (1, 1), (True, None), None)
+MUTABLE_SET: Final = mutable_sets.adapt(
+    by_name("set"), History([Operation(process=0, f="read", outcome="ok", output=(), call=0, return_=1)])
+).model
+
 KINDS: Final[Mapping[str, Kind]] = {
+    "set": Kind(by_name("set"), random_request(add=ELEMENTS, read=(None,)), SETS),
+    "mutable set": Kind(
+        MUTABLE_SET,
+        random_request(add=ELEMENTS, remove=ELEMENTS, contains=ELEMENTS, read=(None,)),
+        (True, False, *SETS),
+    ),
     "counter": Kind(by_name("counter"), CHANGES, (0, 1, 2, None, True)),
     "queue": Kind(by_name("queue"), random_request(enqueue=(1, 2, True), dequeue=(None,)), (1, 2, True, None)),
     "unordered-queue": Kind(
@@ -96,9 +109,13 @@ KINDS: Final[Mapping[str, Kind]] = {
 
 def histories(name: str, count: int, most: int = 8) -> Iterator[list[Operation]]:
     """As many different histories of up to so many operations, always the same."""
+    return histories_of(KINDS[name], name, count, most)
+
+
+def histories_of(kind: Kind, seed: str, count: int, most: int) -> Iterator[list[Operation]]:
     for number in range(count):
-        choose = random.Random(f"{name} {number}")
-        yield _history(KINDS[name], choose, choose.randint(1, most))
+        choose = random.Random(f"{seed} {number}")
+        yield _history(kind, choose, choose.randint(1, most))
 
 
 def _history(kind: Kind, choose: random.Random, size: int) -> list[Operation]:
@@ -146,6 +163,8 @@ def _answer(kind: Kind, choose: random.Random, operation: Operation, state: Any)
         found = iter(output[1:])  # it is in canonical form
         micros = steps_of(operation)
         return tuple((f, key, _plain(next(found)) if f == "r" else value) for f, key, value in micros)
+    if isinstance(output, frozenset):
+        return tuple(sorted((each[1] if isinstance(each, tuple) else each for each in output), key=repr))
     return None if output is ANY else cast("Value", output)
 
 

@@ -19,15 +19,22 @@ from ....models.model import Model
 from ....models.values import canonical
 from ..engine import Conflict, InapplicableError, Solution, specialist
 from .group_order import by_call, first_disorder
+from .set_elements import conflict_about_element
 
 
 @specialist
 def decide(model: Model, operations: Sequence[Operation]) -> Solution:
     """Return a linearization or a conflict.
 
-    Raise InapplicableError if an element is added twice, or if the set is not initially empty.
+    Raise InapplicableError if the set has other operations, is not initially empty or gets an element twice, unless
+    one element shows a violation.
     """
-    solution = _decide(model, operations)
+    try:
+        solution = _decide(model, operations)
+    except InapplicableError:
+        if conflict := conflict_about_element(model, operations):
+            return conflict
+        raise
     return (
         replace(solution, elements=_affected_elements(solution, operations))
         if isinstance(solution, Conflict)
@@ -52,6 +59,8 @@ def _affected_elements(conflict: Conflict, operations: Sequence[Operation]) -> t
 
 
 def _decide(model: Model, operations: Sequence[Operation]) -> Solution:
+    if "remove" in model.functions:
+        raise InapplicableError("the set has removals, lookups or results of adds")
     if model.initial:
         raise InapplicableError("the set is not initially empty")
     adds: dict[Hashable, Operation] = {}
