@@ -1,6 +1,8 @@
 """The value that an operation writes, and whether a result contains that value."""
 
 import re
+from collections import Counter
+from collections.abc import Set
 from typing import Final
 
 from splitbrain.histories.operation import Operation, Value
@@ -45,3 +47,15 @@ def occurrences(text: str, piece: str) -> int:
         return int(text == piece)
     word_boundary = r"(?<![0-9A-Za-z])" if piece[0].isalnum() else ""
     return len(re.findall(word_boundary + re.escape(piece), text))
+
+
+def repeated_pieces(text: str, pieces: Set[str]) -> dict[str, int]:
+    """Return the `occurrences` of the pieces that have several.
+
+    A long text has as many pieces as appends. So instead of searching for each, this looks up the text's own slices.
+    """
+    starts = [match.start() for match in re.finditer(r"[^0-9A-Za-z]|(?<![0-9A-Za-z]).", text)]
+    slices = (text[start : start + length] for length in {*map(len, pieces)} for start in starts)
+    candidates = Counter(filter(pieces.__contains__, slices))
+    counts = {piece: occurrences(text, piece) for piece, matches in candidates.items() if matches > 1}
+    return {piece: count for piece, count in counts.items() if count > 1}

@@ -3,12 +3,14 @@
 The *culprit* is the operation with the invalid result. `written(op)` is None for a read.
 """
 
-from collections.abc import Iterable
+from collections import Counter
+from collections.abc import Iterable, Mapping
+from typing import Any
 
 from splitbrain.checkers.verdict import Evidence
 from splitbrain.histories.operation import Operation
 
-from ..formatting.operation_values import denied, mentions, occurrences, written
+from ..formatting.operation_values import denied, mentions, repeated_pieces, written
 from ..formatting.text import format_value
 
 
@@ -23,18 +25,25 @@ def missed_write(evidence: Evidence, operations: Iterable[Operation]) -> Operati
     if culprit is None:
         return None
     acknowledged = [op for op in on_key.values() if is_acknowledged_write(op) and op.precedes(culprit)]
-    missed = [op for op in acknowledged if not mentions(culprit.output, written(op))]
-    if expected := [op for op in missed if format_value(written(op)) in evidence.answers]:
-        return expected[-1]
+
+    def is_missed(write: Operation) -> bool:
+        """Search the result. It can be as long as the history, so cheaper tests go first."""
+        return not mentions(culprit.output, written(write))
+
+    expected = (
+        op for op in reversed(acknowledged) if evidence.answers and format_value(written(op)) in evidence.answers
+    )
+    if last_expected := next(filter(is_missed, expected), None):
+        return last_expected
     if not isinstance(culprit.output, str):
         return None
 
     # A string consists of several writes. Skip those that a put may have replaced.
     puts = [op for op in on_key.values() if op.f == "put" and mentions(culprit.output, written(op))]
     indexes = {op.index for op in evidence.operations}
-    for write in missed:
+    for write in acknowledged:
         is_expected = any(mentions(result, written(write)) for result in evidence.answers)
-        if (is_expected or write.index in indexes) and all(put.precedes(write) for put in puts):
+        if (is_expected or write.index in indexes) and is_missed(write) and all(put.precedes(write) for put in puts):
             return write
     return None
 
@@ -43,15 +52,11 @@ def duplicated_write(culprit: Operation, operations: Iterable[Operation]) -> Ope
     """Return the first write whose value occurs in the culprit's string or list more often than it was written."""
     result = culprit.output
     writes = [op for op in operations if op.key == culprit.key and written(op) is not None]
-    values = list(map(written, writes))
-    for write, value in zip(writes, values, strict=True):
-        if isinstance(result, str) and isinstance(value, str):
-            count = occurrences(result, value)
-        else:
-            count = result.count(value) if isinstance(result, tuple) else 0
-        if count > 1 and count > values.count(value):
-            return write
-    return None
+    times_written = Counter(map(written, writes))
+    times_read: Mapping[Any, int] = Counter(result if isinstance(result, tuple) else ())
+    if isinstance(result, str):
+        times_read = repeated_pieces(result, {value for value in times_written if isinstance(value, str)})
+    return next((write for write in writes if times_read.get(written(write), 0) > times_written[written(write)]), None)
 
 
 def is_acknowledged_write(operation: Operation) -> bool:
