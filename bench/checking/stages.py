@@ -15,7 +15,9 @@ from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.errors import HistoryError
 from splitbrain.histories.history import History
 from splitbrain.histories.time_limit import OutOfTimeError
+from splitbrain.support.advice import TIME_OPTION
 from splitbrain.support.interrupts import INTERRUPTS
+from splitbrain.support.overrun import Overrun
 from splitbrain.support.real_time import monotonic
 
 from ..verdict_guard import VerdictGuard
@@ -26,6 +28,7 @@ if TYPE_CHECKING:
 
 COUNTEREXAMPLE_STAGE: Final = "looking for a counterexample"
 WEAKER_GUARANTEES_STAGE: Final = "looking for weaker guarantees"
+OUT_OF_TIME: Final = f"the time limit was reached: increase {TIME_OPTION}"
 
 
 class Verdicts(Struct, frozen=True):
@@ -93,6 +96,8 @@ def _first_verdicts(checkers: Sequence[Checker], staged: Sequence[Iterator[Verdi
             verdict = next(verdicts)
         except (HistoryError, OutOfTimeError):  # Without a well-formed, complete history, no verdict is reliable.
             raise
+        except Overrun:  # Another checker may have found a violation, or may still find one.
+            verdict = Verdict(checker.name, Validity.UNKNOWN, OUT_OF_TIME)
         except (Exception, SystemExit) as error:
             from .guarded_checker import error_verdict  # Most checks do not need this import.
 

@@ -224,18 +224,22 @@ def to_json(checked: CheckResult) -> str:
 
 
 @without_collector()
-def write_report(checked: CheckResult, report: str) -> None:
-    """Write the HTML report. Raises RunDirectoryError on failure."""
-    from splitbrain.reports.html.run_page import render_check
+def report_page(checked: CheckResult) -> str:
+    """Render the HTML report. If the time has run out, it has only the text of the terminal."""
+    from splitbrain.reports.html.run_page import render_check, render_summary
 
+    label = os.path.basename(os.path.normpath(checked.path))
+    if checked.is_cut_short:
+        lines = [line.text for line in (headline(checked), *details(checked, checked))]
+        return render_summary(label, checked.grade, lines)
     facts = [("checked by", "; ".join(dict.fromkeys(map(checker_description, checked.verdicts))))]
     if len(checked.verdicts) == 1 and "model" in checked.verdicts[0].details:
         facts = [("model", model_of(checked.verdicts[0])), ("decided by", engines_of(checked.verdicts[0]))]
     if checked.field_mapping is not None:
         facts.append(("read as", str(checked.field_mapping)))
 
-    page = render_check(
-        os.path.basename(os.path.normpath(checked.path)),
+    return render_check(
+        label,
         checked.history,
         checked.verdicts,
         checked.grade_and_reason,
@@ -250,7 +254,12 @@ def write_report(checked: CheckResult, report: str) -> None:
         checked.record if checked.choice.is_from_workload or checked.choice.is_inferred else None,
         checked.choice.checkers,
         checked.choice.history,
+        checked.budget.seconds,
     )
+
+
+def write_report(page: str, report: str) -> None:
+    """Write the page to the file `report`. Raises RunDirectoryError on failure."""
     try:
         output_file.write(report, [page.encode("utf-8", "backslashreplace")])
     except OSError as error:

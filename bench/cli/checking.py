@@ -20,6 +20,7 @@ from splitbrain.checkers.models import NAMES, Model
 from splitbrain.checkers.models.operation_names import parse_names
 from splitbrain.errors import ContractError, HistoryError, RunDirectoryError, SplitbrainError, UsageError
 from splitbrain.histories.field_mapping import require_effect
+from splitbrain.histories.history import History
 from splitbrain.histories.initial import parse as parse_initial
 from splitbrain.reports.formatting.text import printable
 from splitbrain.support.garbage_collection import rare_collections
@@ -28,10 +29,11 @@ from splitbrain.support.memory_limit import OUT_OF_MEMORY, memory_reserve
 from splitbrain.support.option_lists import assignments
 from splitbrain.support.threads import native_threads
 
-from ..checking.files.check_history import CheckOptions, CheckResult, check_history
+from ..checking.files.check_history import CheckOptions, CheckResult, check_history, unknown_result
 from ..checking.files.checker_choice import level_named, model_named
 from ..exit_codes import BAD_INPUT, INVALID, NOT_A_PASS, exit_code_for, worst
-from .check_output import choices, details, field_mapping_lines, headline, to_json, write_report
+from .check_output import choices, details, field_mapping_lines, headline, report_page, to_json, write_report
+from .check_timer import CheckTimer
 from .command_state import current_state
 from .commands import preserve_failure_exit
 from .histories import (
@@ -117,13 +119,16 @@ def check_paths(
         checks = _checks(files, paths, join, options_for, budget, exit_codes)
         for name, arguments, results in checks:
             exit_codes.append(NOT_A_PASS)  # This check's code, until a verdict replaces it.
+            timer = CheckTimer(budget)
             try:
                 options = options_for(name)
                 command = _rerun_command(arguments, options, models, level, workload)
                 # Under a memory limit, `memory_reserve` raises MemoryError early enough to report it.
                 with memory_reserve(), _reporting_model_errors(options.own_model):
-                    stages = islice(results(), 1) if needs_only_verdict and len(checks) == 1 else results()
-                    for checked in _print_stages(stages, as_json, command, alone=len(checks) == 1):
+                    stages = timer.results(results(), partial(unknown_result, History(), options, budget, name))
+                    if needs_only_verdict and len(checks) == 1:
+                        stages = islice(stages, 1)
+                    for checked in _print_stages(stages, timer, as_json, command, alone=len(checks) == 1):
                         exit_codes[-1] = exit_code_for(checked.grade)
             except MemoryError:
                 code = _report_bad_input(name, HistoryError(OUT_OF_MEMORY))
@@ -137,7 +142,7 @@ def check_paths(
             # After the last history, raise an error for any option that matched nothing in all of them.
             if len(unused_options) == len(checks):
                 require_effect(sorted(set.intersection(*unused_options)), options.read_options)
-            if report is not None and not _try_write_report(checked, report):
+            if report is not None and not _try_write_report(timer.output(report_page, checked), report):
                 exit_codes.append(BAD_INPUT)
             if checked.stage.interrupted:
                 break
@@ -241,7 +246,7 @@ def _rerun_command(
 
 
 def _print_stages(
-    stages: Iterator[CheckResult], as_json: bool, command: Sequence[str], *, alone: bool
+    stages: Iterator[CheckResult], timer: CheckTimer, as_json: bool, command: Sequence[str], *, alone: bool
 ) -> Iterator[CheckResult]:
     """Print the results as the check progresses. Details are printed only if this history is checked `alone`.
 
@@ -253,7 +258,7 @@ def _print_stages(
         yield first  # A violation counts even if describing it fails.
     if as_json:
         checked = [first, *stages][-1]
-        current_state().print_json(to_json(checked))
+        current_state().print_json(timer.output(to_json, checked))
         yield checked
     elif alone:
         with INTERRUPTS.deferred():
@@ -261,7 +266,7 @@ def _print_stages(
             yield first
         checked = [first, *stages][-1]
         if verbosity() != "quiet":
-            show(details(checked, first))
+            show(timer.output(partial(details, first=first), checked))
         yield checked
     else:
         checked = next(stages, first)  # One line needs only the anomaly's name, so skip the later stages.
@@ -307,9 +312,9 @@ def _model_for(path: str, by_pattern: Sequence[tuple[str, Model | Checker]]) -> 
     return next((model for pattern, model in reversed(by_pattern) if fnmatch(path, pattern)), None)
 
 
-def _try_write_report(checked: CheckResult, report: str) -> bool:
+def _try_write_report(page: str, report: str) -> bool:
     try:
-        write_report(checked, report)
+        write_report(page, report)
     except RunDirectoryError as error:
         current_state().print_error(printable(str(error)))
         return False

@@ -10,6 +10,7 @@ from typing import Final
 
 import msgspec
 
+from splitbrain.errors import HistoryError
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 from splitbrain.histories.selection import on_key, rows_on
@@ -18,6 +19,7 @@ from splitbrain.histories.value import to_value
 from ..checker import Budget, stages
 from ..linearizability import linearizable
 from ..linearizability.engines.choose import decide
+from ..linearizability.remaining_budget import Deadline
 from ..models import MODELS, Model, by_name
 from ..models.initial_values import SINGLE_VALUE_MODELS, with_missing_keys
 from ..models.model import ANY
@@ -47,25 +49,27 @@ def find_accepting_model(history: History, model: Model, verdict: Verdict, budge
     """Return the name of a model with different assumptions under which the history is linearizable.
 
     For example, `register:0` may accept a history that `register` rejects. `verdict` is the result under `model`, and
-    `history` must not be adapted yet. Return None if the verdict has no counterexample or no alternative is valid.
+    `history` must not be adapted yet. Return None if the verdict has no counterexample or no alternative is valid
+    within the budget.
     """
     if verdict.validity is not Validity.INVALID or not verdict.evidence:
         return None
     if model.name.partition(":")[0] == "kv" and _is_after_a_write(history, verdict.evidence[0]):
         return None
-    seconds = CHECK_TIMEOUT_SECONDS if budget.seconds is None else min(CHECK_TIMEOUT_SECONDS, budget.seconds)
-    budget = replace(budget, seconds=seconds)
+    clock, per_check = Deadline(budget), replace(budget, seconds=CHECK_TIMEOUT_SECONDS)
     # A model's hints decide which operations a counterexample may omit. The alternatives of a register (a model with
     # `access`) or a bank have the same hints, so rechecking the counterexample can rule them out cheaply.
     same_hints = model.access is not None or model.name.partition(":")[0] == "bank"
     for name in _alternative_names(model, verdict.evidence):
+        if clock.spent():
+            return None
         other = by_name(name)
         if same_hints and any(each.is_proof and _is_invalid_under(each, other) for each in verdict.evidence):
             continue
-        if _rejects_key(other, history, verdict.evidence[0].key, budget):
+        if _rejects_key(other, history, verdict.evidence[0].key, clock.within(per_check)):
             continue
         models = (other, *_with_true_deletes(other, history))
-        if all(_validity(each, history, budget) is Validity.VALID for each in models):
+        if all(_validity(each, history, clock.within(per_check)) is Validity.VALID for each in models):
             return name
     return None
 
@@ -82,8 +86,11 @@ def _rejects_key(model: Model, history: History, key: Value, budget: Budget) -> 
 
 def _validity(model: Model, history: History, budget: Budget) -> Validity:
     """Check the history under the model, without computing a counterexample."""
-    adapted = model.adapt(model, history)
-    return next(stages(linearizable(adapted.model), adapted.history, budget)).validity
+    try:
+        adapted = model.adapt(model, history)
+        return next(stages(linearizable(adapted.model), adapted.history, budget)).validity
+    except HistoryError:  # For example, an unordered queue has no `peek`.
+        return Validity.UNKNOWN
 
 
 def _with_true_deletes(model: Model, history: History) -> Iterator[Model]:
@@ -99,12 +106,13 @@ def _with_true_deletes(model: Model, history: History) -> Iterator[Model]:
 
 
 def _is_after_a_write(history: History, evidence: Evidence) -> bool:
-    """Return whether the key was written before the counterexample began, so that its initial value is irrelevant."""
+    """Return whether each read of the counterexample follows an update, so that none shows the initial value."""
     if "delete" in functions(history):
         return False
-    earlier = on_key(history, evidence.key)
-    first = min(evidence.operations, key=lambda operation: operation.call)
-    return any(each.f in ("put", "write") and each.outcome == "ok" and each.precedes(first) for each in earlier)
+    reads = [operation for operation in evidence.operations if operation.f in ("get", "read")]
+    first = min(reads or evidence.operations, key=lambda operation: operation.call)
+    updates = (each for each in on_key(history, evidence.key) if each.f in ("put", "write", "append"))
+    return any(update.outcome == "ok" and update.precedes(first) for update in updates)
 
 
 def _is_invalid_under(evidence: Evidence, other: Model) -> bool:

@@ -13,7 +13,7 @@ truthy if it is valid.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
-from itertools import zip_longest
+from itertools import pairwise, zip_longest
 from math import inf
 from typing import Final
 
@@ -21,7 +21,12 @@ from msgspec import Struct
 
 from splitbrain.checkers.checker import Budget, Checker, model_in
 from splitbrain.checkers.linearizability.partial_linearization.dead_end import Refusal, return_of
-from splitbrain.checkers.linearizability.partial_linearization.find import WINDOW_OPERATIONS, Order, longest_order
+from splitbrain.checkers.linearizability.partial_linearization.find import (
+    WINDOW_OPERATIONS,
+    LargeStateError,
+    Order,
+    longest_order,
+)
 from splitbrain.checkers.linearizability.partial_linearization.state_text import (
     expected_outputs,
     expected_text,
@@ -51,6 +56,8 @@ MAX_KEYS, MAX_STATES = 3, 8
 """The maximum number of keys to draw, and of states to list for a violation."""
 BASE_BUDGET_SECONDS, SECONDS_PER_OPERATION = 3.0, 1e-4
 """The CPU time budget for finding the linearizations of one page."""
+MIN_SECONDS: Final = 0.5
+"""The time for them if the check has used up its own."""
 MAX_TEXT_CHARS: Final = 160
 """Longer states and responses are shortened."""
 
@@ -88,26 +95,28 @@ class Linearization(Struct, frozen=True):
 
 
 def linearization_of(
-    run: CheckedRun, checkers: Sequence[Checker], adapted: History | None = None
+    run: CheckedRun, checkers: Sequence[Checker], adapted: History | None = None, seconds: float | None = None
 ) -> Linearization | None:
     """Draw the run's linearizability verdict, preferring an invalid one. Return None if there is no such verdict.
 
     `adapted` is the history that the checkers received, if the run's history was translated for the model.
+    `seconds` is the time left for the page. The drawing leaves half of it for the other parts.
     """
+    budget = Budget(seconds=None if seconds is None else max(seconds / 2, MIN_SECONDS))
     models = {model.name: model for model in map(model_in, checkers) if model is not None}
     for verdict in sorted(run.verdicts, key=bool):  # Valid verdicts last.
         model = models.get(str(verdict.details.get("model")))
         # Only the linearizability checker records a witness.
         if model is not None and "witness" in verdict.details and verdict.validity is not Validity.UNKNOWN:
             try:
-                return _linearization(run, adapted or run.history, model, verdict)
+                return _linearization(run, adapted or run.history, model, verdict, budget)
             except Exception as error:  # A user's model may get states here that it never got from the checker.
                 return Linearization(bool(verdict), absence_reason=f"The model raised {error!r}")
     return None
 
 
-def _linearization(run: CheckedRun, history: History, model: Model, verdict: Verdict) -> Linearization:
-    deadline = Deadline(Budget(seconds=None), BASE_BUDGET_SECONDS + SECONDS_PER_OPERATION * len(history))
+def _linearization(run: CheckedRun, history: History, model: Model, verdict: Verdict, budget: Budget) -> Linearization:
+    deadline = Deadline(budget, BASE_BUDGET_SECONDS + SECONDS_PER_OPERATION * len(history))
     # In a coarse history, events with equal timestamps have no known order. Find an order that fits a valid verdict.
     # For an invalid one, `overlap_ties` below makes them concurrent, and `predecessors` keeps each client's order.
     if history.coarse and verdict:
@@ -123,6 +132,7 @@ def _linearization(run: CheckedRun, history: History, model: Model, verdict: Ver
     known_orders = {proof.culprit: proof.stuck.partial if proof.stuck else () for proof in verdict.evidence}
     builder = _DrawingBuilder(run, history, model)
     drawings = []
+    has_large_states = False
     for key in keys[:MAX_KEYS]:
         operations, predecessors = (
             overlap_ties(model, by_key[key], first_processes(history))
@@ -131,9 +141,15 @@ def _linearization(run: CheckedRun, history: History, model: Model, verdict: Ver
         )
         culprit = next((op for op in operations if op.index in known_orders), None)
         known_order = known_orders[culprit.index] if culprit and not history.coarse else ()
-        order = longest_order(model, operations, deadline, culprit, predecessors, known_order)
+        try:
+            order = longest_order(model, operations, deadline, culprit, predecessors, known_order)
+        except LargeStateError:
+            has_large_states = True
+            continue
         if order is not None and (order.operations if verdict else order.dead_end):
             drawings.append(builder.drawing(key, order, operations))
+    if has_large_states:
+        return Linearization(bool(verdict), drawings, len(keys), "The states are too large to draw")
     return Linearization(bool(verdict), drawings, len(keys))
 
 
@@ -174,8 +190,10 @@ class _DrawingBuilder:
 
     def _placed(self, order: Order) -> Iterator[Bar]:
         first = len(order.operations) - len(order.points) + 1  # The position of the first drawn operation.
-        for number, point in enumerate(order.points, first):
-            before, after = _shorten_to_difference(self._states(point.before), self._states(point.after))
+        texts = [self._states(point.before) for point in order.points[:1]]
+        texts += [self._states(point.after) for point in order.points]
+        for number, (point, change) in enumerate(zip(order.points, pairwise(texts), strict=True), first):
+            before, after = _shorten_to_difference(*change)
             remark = "" if point.operation.outcome == "ok" else " (no response, so it may take effect at any time)"
             facts = {"Position": f"{number:,}{remark}", "State before": before, "State after": after}
             yield self._bar(point.operation, "placed", facts, after if after != before or number == first else "")

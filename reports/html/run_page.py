@@ -38,19 +38,20 @@ def render(
     adapted: History | None = None,
     trace: Trace | None = None,
     redact: Callable[[CheckedRun], CheckedRun] | None = None,
+    seconds: float | None = None,
 ) -> str:
     """Render the report as HTML. The result does not depend on when or where it is rendered.
 
     If the run was shrunk, the page opens on the `smallest` run, and has a switch to the original one. A `run_id` adds
     the command that shrinks the run. The `checkers` that produced the verdicts add the linearization diagram; `adapted`
     is the history that they received, if it differs. Without a `trace`, the events are taken from the history. `redact`
-    is applied to both runs.
+    is applied to both runs. `seconds` is the time left for the page, if that is limited.
     """
     run = CheckedRun(record, history, verdicts, servers, trace)
     if redact is not None:
         run = redact(run)
         smallest = smallest and redact(smallest)
-    views = [RunView("original", run, checkers, adapted, is_redacted=redact is not None)]
+    views = [RunView("original", run, checkers, adapted, is_redacted=redact is not None, seconds=seconds)]
     if smallest is not None:
         views.insert(0, RunView("shrunk", smallest, checkers, is_redacted=redact is not None))
     return render_template(
@@ -75,6 +76,7 @@ def render_check(
     run: RunRecord | None = None,
     checkers: Sequence[Checker] = (),
     adapted: History | None = None,
+    seconds: float | None = None,
 ) -> str:
     """Render the report for a history that was loaded from a file.
 
@@ -106,4 +108,9 @@ def render_check(
         beyond=tuple(beyond),
         warnings=tuple(with_client_names(warning, names) for warning in warnings),
     )
-    return render(record, history, verdicts, checkers=checkers, adapted=adapted)
+    return render(record, history, verdicts, checkers=checkers, adapted=adapted, seconds=seconds)
+
+
+def render_summary(label: str, grade: Grade, lines: Sequence[str]) -> str:
+    """Render a page with only these lines of text, for a check that has no time left for its report."""
+    return render_template("summary.html", script="", label=label, grade=grade, lines=lines)

@@ -6,7 +6,7 @@ violations (its *findings*). It is "vacuous" if the history has no violation but
 
 from collections.abc import Sequence
 from functools import cached_property
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from msgspec import Struct
 
@@ -16,6 +16,7 @@ from splitbrain.checkers.verdict import Validity, Verdict, caveats_in
 from splitbrain.histories.field_mapping import COUNT, FieldMapping
 from splitbrain.histories.history import History
 from splitbrain.reports.formatting.labels import verdict_name
+from splitbrain.support.advice import TIME_OPTION
 
 from ..grades import UNFINISHED, grade_of, is_cut_short
 from ..stages import Verdicts
@@ -26,6 +27,8 @@ if TYPE_CHECKING:
     from splitbrain.reports.model.record import Grade, RunRecord
 
     from .ambiguous_input import Alternative
+
+CUT_SHORT_NOTE: Final = f"the time limit cut the explanation short, but the verdict holds: increase {TIME_OPTION}"
 
 
 class CheckResult(Struct, frozen=True, dict=True):
@@ -47,6 +50,8 @@ class CheckResult(Struct, frozen=True, dict=True):
     """The choices for an ambiguity that decides the verdict, if there is one."""
     agreement: str = ""
     """The note that all interpretations of the file give this verdict, if there are several."""
+    is_cut_short: bool = False
+    """Whether the time ran out after the verdict. The result then has no advice, and may lack a counterexample."""
 
     @cached_property
     def grade_and_reason(self) -> "tuple[Grade, str]":
@@ -120,7 +125,9 @@ class CheckResult(Struct, frozen=True, dict=True):
     @cached_property
     def alternative_model(self) -> str | None:
         """The name of a model under which the history is valid, and which differs only in unrecorded assumptions."""
-        if self.choice.model is None or self.stage.interrupted or self.verdicts[0].validity is not Validity.INVALID:
+        if self.stage.interrupted or self.is_cut_short:
+            return None
+        if self.choice.model is None or self.verdicts[0].validity is not Validity.INVALID:
             return None
         if self.verdicts[0].checker != "linearizable" or self.choice.model.is_own:
             return None
@@ -136,7 +143,8 @@ class CheckResult(Struct, frozen=True, dict=True):
         # The loader warns of each ambiguity, but `alternatives` or `agreement` already reports on them.
         ambiguities = {*map(str, self.field_mapping.questions)} if self.field_mapping else ()
         of_history = (warning for warning in self.history.warnings if warning not in ambiguities)
-        return (*of_history, *self.notes, *self.stage.notes, *self.lints)
+        time_notes = (CUT_SHORT_NOTE,) if self.is_cut_short else ()
+        return (*of_history, *self.notes, *self.stage.notes, *time_notes, *self.lints)
 
     @property
     def notes(self) -> tuple[str, ...]:
@@ -148,4 +156,4 @@ class CheckResult(Struct, frozen=True, dict=True):
     @cached_property
     def lints(self) -> tuple[str, ...]:
         """Signs that the history was recorded wrongly."""
-        return lints(self.history)
+        return () if self.is_cut_short else lints(self.history)

@@ -47,6 +47,8 @@ class RunView:
     checkers: Sequence[Checker]
     adapted: History | None = None
     is_redacted: bool = False
+    seconds: float | None = None
+    """The time left for the page, if that is limited."""
 
     @cached_property
     def trace(self) -> Trace:
@@ -150,7 +152,7 @@ class RunView:
 
     @cached_property
     def linearization(self) -> Linearization | None:
-        return linearization_of(self.run, self.checkers, self.adapted)
+        return linearization_of(self.run, self.checkers, self.adapted, self.seconds)
 
     @cached_property
     def clock(self) -> TimeFormat:
