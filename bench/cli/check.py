@@ -100,7 +100,7 @@ _GIBIBYTE: Final = 2**30
 @duration_option(
     "--time",
     default=f"{DEFAULT_SECONDS:g}s",
-    help="Time limit for reading and checking each history. If it is exceeded, the verdict is inconclusive.",
+    help="Time limit for each history, including its report. Without a verdict by then, the check is inconclusive.",
 )
 @memory_option("--memory", default=f"{DEFAULT_BYTES // _GIBIBYTE}G", help="Memory limit for the checker's search.")
 @integer_option(
