@@ -171,6 +171,12 @@ def verbose(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("SPLITBRAIN_VERBOSE", "1")
 
 
+@pytest.fixture
+def weaker_checkers(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Check a consistency level with its own algorithm, even if the history is linearizable."""
+    monkeypatch.setattr("splitbrain.checkers.consistency.checker.is_proven_by_linearization", lambda *_: False)
+
+
 @pytest.fixture(
     params=[pytest.param(0.1, id="few"), pytest.param(1.0, id="many", marks=[pytest.mark.slow, pytest.mark.long])]
 )

@@ -1,7 +1,8 @@
 """Checks single operations at a consistency level below linearizability, and produces counterexamples.
 
-Sequential consistency implies all other levels here. The others depend on which write each read observed. If a value
-does not identify its write, ambiguous_reads.py tries the candidates.
+A linearization proves every level here, so linearizable_first.py looks for one first. Sequential consistency implies
+all other levels. The others depend on which write each read observed. If a value does not identify its write,
+ambiguous_reads.py tries the candidates.
 
 A history does not record the version order, so a session guarantee can rarely be violated in isolation: if a process
 writes 1, writes 2 and reads 1, its writes may have been reordered. Read guarantees are therefore checked assuming the
@@ -10,7 +11,6 @@ Wawrzyniak, "From session causality to causal consistency", PDP 2004).
 """
 
 from collections.abc import Sequence
-from dataclasses import replace
 from functools import partial
 from typing import Final, cast
 
@@ -21,25 +21,25 @@ from splitbrain.histories.history import History
 from splitbrain.support.advice import spelled
 from splitbrain.support.garbage_collection import without_collector
 
-from ..checker import Budget, Checker, stages
-from ..linearizability import linearizable
+from ..checker import Budget, Checker
+from ..linearizability.remaining_budget import Deadline
 from ..models.model import Model
 from ..orders.version_graph import ALL_GUARANTEES, Guarantee, version_graph
 from ..orders.versions import Versions, versions
-from ..self_overlaps import self_overlaps
 from ..signatures import Signature, Signatures
 from ..verdict import Validity, Verdict
 from .ambiguous_reads import Finding, decide, violation
 from .causal_chains import CausalChains
-from .clients import unproven_sessions_reason
+from .clients import missing_clients_reason, unproven_sessions_reason
 from .levels import SESSIONS
+from .linearizable_first import is_proven_by_linearization
 from .sequential import sequential
 from .sessions import SessionViolation, find_violations, to_finding
 
 MAX_COUNTEREXAMPLE_OPERATIONS: Final = 40
 """A sequential consistency violation with more operations than this is reported without a counterexample."""
 
-_QUICK_CONFIGURATIONS: Final = 100_000
+_LINEARIZABLE_REASON: Final = "the history is even linearizable"
 _READ_GUARANTEES: Final = Guarantee.READ_YOUR_WRITES | Guarantee.MONOTONIC_READS
 _WRITE_GUARANTEES: Final = Guarantee.MONOTONIC_WRITES | Guarantee.WRITES_FOLLOW_READS
 _GUARANTEES_BY_LEVEL: Final = {
@@ -73,33 +73,39 @@ class _Consistency(Struct, frozen=True):
         return dict.fromkeys(self.model.functions, Signature())
 
     def check(self, history: History, budget: Budget) -> Verdict:
-        def holds(joined: History) -> bool:
-            return self._check_level(joined, budget).validity is Validity.VALID
-
         with without_collector():  # pauses garbage collection
-            finding = self._check_level(history, budget)
-            if finding.validity is Validity.VALID and (reason := unproven_sessions_reason(history, holds)):
-                finding = Finding(Validity.UNKNOWN, reason)
-
+            finding = self._check_clients(history, Deadline(budget))
         reason = f"{_TITLES.get(self.name, self.name)} {_VERDICT_PHRASES[finding.validity]}"
         if finding.reason:
             reason += f": {finding.reason}"
         evidence = () if finding.evidence is None else (finding.evidence,)
         return Verdict(self.name, finding.validity, reason, evidence, {"model": self.model.name, "level": self.name})
 
-    def _check_level(self, history: History, budget: Budget) -> Finding:
+    def _check_clients(self, history: History, clock: Deadline) -> Finding:
+        """Check the level for the history's processes, and then whether it also holds for the clients behind them."""
+        if is_proven_by_linearization(self.model, history, clock.left()):
+            finding = Finding(Validity.VALID, "" if history.labels.times == "none" else _LINEARIZABLE_REASON)
+            doubt = missing_clients_reason(history)
+        else:
+            finding = self._check_level(history, clock)
+            if finding.validity is not Validity.VALID:
+                return finding
+            doubt = unproven_sessions_reason(
+                history, lambda joined: self._check_level(joined, clock).validity is Validity.VALID
+            )
+        return Finding(Validity.UNKNOWN, doubt) if doubt else finding
+
+    def _check_level(self, history: History, clock: Deadline) -> Finding:
         if self.name == "sequential":
-            return self._check_sequential(history, budget)
+            return self._check_sequential(history, clock)
         registers = versions(self.model, history)
         check_guarantees = partial(self._check_guarantees, has_times=history.labels.times != "none")
         return decide(
-            self.model, registers, check_guarantees, budget, lambda: self._check_sequential(history, budget).holds
+            self.model, registers, check_guarantees, clock.left(), lambda: self._check_sequential(history, clock).holds
         )
 
-    def _check_sequential(self, history: History, budget: Budget) -> Finding:
-        if self.model.access is None and _has_quick_linearization(self.model, history, budget):
-            return Finding(Validity.VALID, "" if history.labels.times == "none" else "the history is even linearizable")
-        verdict = sequential(self.model).check(history, budget)
+    def _check_sequential(self, history: History, clock: Deadline) -> Finding:
+        verdict = sequential(self.model).check(history, clock.left())
         indexes = {*cast("Sequence[int]", verdict.details["operations"])}
         if verdict.validity is not Validity.INVALID or len(indexes) > MAX_COUNTEREXAMPLE_OPERATIONS:
             return Finding(verdict.validity, verdict.reason)
@@ -131,17 +137,6 @@ class _Consistency(Struct, frozen=True):
             "but not if versions are in real-time order" if fails_in_real_time else "",
             lacks_premise=any(broken.guarantees in _premises(required) for broken in in_any_order),
         )
-
-
-def _has_quick_linearization(model: Model, history: History, budget: Budget) -> bool:
-    """Look for a sequential order that also respects real time, which narrows the search greatly."""
-    if any(self_overlaps(history, client_of={})):
-        return False  # Real time does not imply each process's order.
-    # Keep ties as listed. Reordering them for each key separately need not give one order of all keys.
-    listed = History().with_operations(history)
-    configurations = min(_QUICK_CONFIGURATIONS, budget.configurations or _QUICK_CONFIGURATIONS)
-    quick = replace(budget, seconds=budget.seconds and budget.seconds / 10, configurations=configurations)
-    return bool(next(stages(linearizable(model), listed, quick)))
 
 
 def _premises(required: Guarantee) -> Guarantee:

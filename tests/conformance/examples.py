@@ -9,6 +9,7 @@ from splitbrain.errors import HistoryError, UsageError
 from .laws import LAWS, LAWS_FOR_ANY_LENGTH, correct_history, mutated
 from .recorder import PROFILES, Recorder
 from .routes import routes_for
+from .weaker_checkers import without_linearizing_registers
 
 
 class Example:
@@ -56,7 +57,8 @@ class Example:
 
     def _check(self, calls, options, route):
         try:
-            return route(calls, options)
+            with without_linearizing_registers():
+                return route(calls, options)
         except (HistoryError, UsageError) as error:
             return "rejected", str(error)
         except Exception as error:

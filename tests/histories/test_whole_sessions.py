@@ -8,6 +8,8 @@ import pytest
 
 import splitbrain
 
+pytestmark = pytest.mark.usefixtures("weaker_checkers")
+
 
 def write_history(path: Path, rows: list[tuple[object, str, object, str]], *, paired: bool) -> Path:
     lines = []

@@ -9,6 +9,8 @@ import pytest
 from splitbrain import History, UsageError, check
 from splitbrain.bench.cli.main import run
 
+pytestmark = pytest.mark.usefixtures("weaker_checkers")
+
 LEVELS = "linearizable sequential causal session read-your-writes monotonic-reads monotonic-writes writes-follow-reads"
 
 

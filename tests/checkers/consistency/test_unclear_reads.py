@@ -10,6 +10,8 @@ import pytest
 from splitbrain import Budget, History, cas_register, check
 from splitbrain.checkers.consistency.sessions import sessions
 
+pytestmark = pytest.mark.usefixtures("weaker_checkers")
+
 RYW, MR, MW, WFR = "read-your-writes", "monotonic-reads", "monotonic-writes", "writes-follow-reads"
 PREMISES = {RYW: {MW, WFR}, MR: {MW, WFR}, MW: {RYW, MR}, WFR: {RYW, MR}}
 INITIAL = -1

@@ -16,6 +16,8 @@ from splitbrain.checkers.consistency.sessions import sessions
 from splitbrain.checkers.consistency.staleness import staleness
 from splitbrain.checkers.orders.interleaving import interleave
 
+pytestmark = pytest.mark.usefixtures("weaker_checkers")
+
 MODEL = cas_register()
 LEVELS = [consistency(MODEL, level) for level in sorted(MEANINGS) if level != LINEARIZABLE]
 
