@@ -9,6 +9,8 @@ A run ends with writes that only test liveness. No fault follows them, so they n
 """
 
 from collections.abc import Iterable, Sequence
+from heapq import nlargest
+from operator import attrgetter
 from typing import Final
 
 from splitbrain.histories.history import History
@@ -49,6 +51,12 @@ def unread_writes(history: History, objects: Iterable[tuple[Sequence[Operation],
         are_few = len(too_late) <= max(FEW_WRITES, FEW_WRITES_SHARE * len(history))
         return [Doubt(f"{_describe(too_late)}, because the last read began too early", is_caveat=are_few or is_jepsen)]
     return []
+
+
+def last_reads(reads: Sequence[Operation]) -> list[Operation]:
+    """Return the reads that `unread_writes` needs, for objects that share many: the last to be called and to return."""
+    succeeded = [read for read in reads if read.outcome == "ok"]
+    return [*nlargest(1, reads, key=attrgetter("call")), *nlargest(1, succeeded, key=lambda read: read.return_ or 0)]
 
 
 def is_from_jepsen(history: History) -> bool:

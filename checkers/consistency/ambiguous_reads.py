@@ -14,13 +14,12 @@ from typing import Final
 from msgspec import Struct
 
 from splitbrain.histories.operation import Operation
-from splitbrain.support.real_time import monotonic
 
-from ..checker import Budget
 from ..models.model import Model
 from ..models.values import on_key
 from ..orders.read_maps import ReadMap, ReadMaps
 from ..orders.versions import Versions
+from ..time_limit import in_time
 from ..verdict import Evidence, Validity
 
 MAX_CHECKED_OPERATIONS: Final = 100_000
@@ -50,7 +49,6 @@ def decide(
     model: Model,
     registers: Sequence[Versions],
     check: Callable[[Sequence[Versions]], Finding],
-    budget: Budget,
     is_implied: Callable[[], bool] = lambda: False,
 ) -> Finding:
     """Decide whether some read map satisfies `check`, which covers the reads whose source is known.
@@ -58,7 +56,7 @@ def decide(
     `registers` has the operations of each key. `is_implied` returns whether a stronger guarantee holds, in which case
     the search is skipped.
     """
-    search = _Search(model, ReadMaps(registers), check, budget)
+    search = _Search(model, ReadMaps(registers), check)
     base_finding, ambiguous = search.check_read_map({})
     if base_finding.validity is not Validity.VALID or not ambiguous:
         return base_finding
@@ -88,24 +86,21 @@ def describe_operation(model: Model, operation: Operation) -> str:
 
 
 class _LimitReachedError(Exception):
-    """The search has reached its limit of work or time."""
+    """The search has reached its limit of attempts."""
 
 
 class _Search:
-    def __init__(
-        self, model: Model, maps: ReadMaps, check: Callable[[Sequence[Versions]], Finding], budget: Budget
-    ) -> None:
+    def __init__(self, model: Model, maps: ReadMaps, check: Callable[[Sequence[Versions]], Finding]) -> None:
         self._model = model
         self._maps = maps
         self._check = check
-        self._deadline = None if budget.seconds is None else monotonic() + budget.seconds
         # Each attempt checks all `len(maps)` operations. Even the longest history gets two attempts.
         self._attempts_left = 2 + MAX_CHECKED_OPERATIONS // max(len(maps), 1)
 
     def check_read_map(self, chosen: ReadMap) -> tuple[Finding, list[Operation]]:
         """Check a partial read map. Return the finding and the reads that still have no source."""
         registers, unclear = self._maps.applied(chosen)
-        for read in unclear:
+        for read in in_time(unclear):
             if not any(True for _ in self._maps.sources(read)):
                 what = f"{describe_operation(self._model, read)} observed a value with no possible writer"
                 return violation("value nobody wrote", [what], [read]), []
@@ -113,7 +108,7 @@ class _Search:
 
     def run(self, unclear: Sequence[Operation]) -> Finding:
         """Try the likeliest read map, then each read alone (for a short counterexample), and then all read maps."""
-        likeliest = {read.index: next(self._maps.sources(read)) for read in unclear}
+        likeliest = {read.index: next(self._maps.sources(read)) for read in in_time(unclear)}
         finding, unassigned = self._attempt(likeliest)
         if finding.holds and not unassigned:
             return finding
@@ -125,7 +120,7 @@ class _Search:
 
     def _attempt(self, chosen: ReadMap) -> tuple[Finding, list[Operation]]:
         self._attempts_left -= 1
-        if self._attempts_left < 0 or (self._deadline is not None and monotonic() > self._deadline):
+        if self._attempts_left < 0:
             raise _LimitReachedError
         return self.check_read_map(chosen)
 

@@ -25,6 +25,7 @@ from ..orders.causal_past import CausalPast
 from ..orders.graphs import components, shortest_path
 from ..orders.version_graph import ALL_GUARANTEES, Guarantee
 from ..orders.versions import Versions
+from ..time_limit import in_time
 from ..verdict import Evidence, Validity
 from .ambiguous_reads import Finding, describe_operation
 
@@ -138,7 +139,7 @@ class CausalChains:
 
 def _traced_steps(register: Versions) -> Iterator[Operation]:
     """Yield the reads and writes that certainly took effect, with each value replaced by the index of its write."""
-    for operation in filter(register.happened, register.operations):
+    for operation in filter(register.happened, in_time(register.operations)):
         access = register.access[operation.index]
         if access.reads in register.writers:  # It read a value with a single source.
             writer = register.writers[access.reads]  # None for the initial value

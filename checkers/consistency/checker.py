@@ -27,13 +27,14 @@ from ..models.model import Model
 from ..orders.version_graph import ALL_GUARANTEES, Guarantee, version_graph
 from ..orders.versions import Versions, versions
 from ..signatures import Signature, Signatures
+from ..time_limit import TooLongError, time_limit
 from ..verdict import Validity, Verdict
 from .ambiguous_reads import Finding, decide, violation
 from .causal_chains import CausalChains
 from .clients import missing_clients_reason, unproven_sessions_reason
 from .levels import SESSIONS
 from .linearizable_first import is_proven_by_linearization
-from .sequential import sequential
+from .sequential import OUT_OF_TIME, sequential
 from .sessions import SessionViolation, find_violations, to_finding
 
 MAX_COUNTEREXAMPLE_OPERATIONS: Final = 40
@@ -73,8 +74,13 @@ class _Consistency(Struct, frozen=True):
         return dict.fromkeys(self.model.functions, Signature())
 
     def check(self, history: History, budget: Budget) -> Verdict:
-        with without_collector():  # pauses garbage collection
-            finding = self._check_clients(history, Deadline(budget))
+        clock = Deadline(budget)
+        try:
+            with without_collector(), time_limit(clock.spent):
+                finding = self._check_clients(history, clock)
+        except TooLongError:
+            finding = Finding(Validity.UNKNOWN, OUT_OF_TIME.reason)
+
         reason = f"{_TITLES.get(self.name, self.name)} {_VERDICT_PHRASES[finding.validity]}"
         if finding.reason:
             reason += f": {finding.reason}"
@@ -90,19 +96,21 @@ class _Consistency(Struct, frozen=True):
             finding = self._check_level(history, clock)
             if finding.validity is not Validity.VALID:
                 return finding
-            doubt = unproven_sessions_reason(
-                history, lambda joined: self._check_level(joined, clock).validity is Validity.VALID
-            )
+            doubt = unproven_sessions_reason(history, partial(self._holds, clock=clock))
         return Finding(Validity.UNKNOWN, doubt) if doubt else finding
+
+    def _holds(self, history: History, clock: Deadline) -> bool:
+        validity = self._check_level(history, clock).validity
+        if validity is Validity.UNKNOWN and clock.spent():  # The sessions are not the reason.
+            raise TooLongError
+        return validity is Validity.VALID
 
     def _check_level(self, history: History, clock: Deadline) -> Finding:
         if self.name == "sequential":
             return self._check_sequential(history, clock)
         registers = versions(self.model, history)
         check_guarantees = partial(self._check_guarantees, has_times=history.labels.times != "none")
-        return decide(
-            self.model, registers, check_guarantees, clock.left(), lambda: self._check_sequential(history, clock).holds
-        )
+        return decide(self.model, registers, check_guarantees, lambda: self._check_sequential(history, clock).holds)
 
     def _check_sequential(self, history: History, clock: Deadline) -> Finding:
         verdict = sequential(self.model).check(history, clock.left())
@@ -118,13 +126,11 @@ class _Consistency(Struct, frozen=True):
 
         violations: list[SessionViolation] = []
         if not is_causal:
-            for register in registers:
-                violations += find_violations(register, version_graph(register))
-        # These hold for every version order. The others assume real-time order, which these levels do not require.
-        in_any_order = [broken for broken in violations if broken.order == "any"]
-        for broken in in_any_order:
-            if _breaks(broken, required):
-                return to_finding(self.model, broken, f"{self.name} broken")
+            for broken in (each for one in registers for each in find_violations(one, version_graph(one))):
+                # Other violations assume that versions are in real-time order, which these levels do not require.
+                if broken.order == "any" and _breaks(broken, required):
+                    return to_finding(self.model, broken, f"{self.name} broken")
+                violations.append(broken)
 
         if is_causal or required & _WRITE_GUARANTEES:
             across_keys = CausalChains(self.model, registers).finding(required)
@@ -135,7 +141,7 @@ class _Consistency(Struct, frozen=True):
         return Finding(
             Validity.VALID,
             "but not if versions are in real-time order" if fails_in_real_time else "",
-            lacks_premise=any(broken.guarantees in _premises(required) for broken in in_any_order),
+            lacks_premise=any(each.order == "any" and each.guarantees in _premises(required) for each in violations),
         )
 
 

@@ -20,6 +20,7 @@ from splitbrain.histories.history import History
 from splitbrain.support.advice import spelled
 
 from ..self_overlaps import self_overlaps
+from ..time_limit import in_time
 
 SPLIT_SESSIONS_REASON: Final = (
     "it holds only if a client begins a new session after an unknown outcome or overlapping operations: "
@@ -90,7 +91,7 @@ def rejoin_sessions(history: History) -> History | None:
     session_of = defaultdict[int | str, int](new_processes.__next__)
     overlapping = {operation.index for operation in self_overlaps(history, client_of)}
     operations = []
-    for operation in history:
+    for operation in in_time(history):
         client = client_of.get(operation.process, operation.process)
         joins = operation.outcome != "fail" and operation.index not in overlapping
         operations.append(replace(operation, process=session_of[client] if joins else next(new_processes)))

@@ -5,24 +5,26 @@ Sequential consistency involves all keys. The constants below limit work instead
 """
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass
+from contextlib import suppress
+from dataclasses import dataclass, field
 from itertools import accumulate
 from typing import Final, cast
 
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 from splitbrain.support.garbage_collection import without_collector
-from splitbrain.support.real_time import monotonic
 
 from ..checker import Budget
+from ..linearizability.remaining_budget import Deadline
 from ..models.model import ANY, Model
 from ..models.partitions import object_sizes, on_objects
 from ..orders.sequential_orders import guess, is_sequential
 from ..orders.version_graph import VersionGraph, version_graph
 from ..orders.versions import Versions, versions
+from ..time_limit import TooLongError, time_limit
 from ..verdict import Validity, Verdict
 from .clients import doubtful_client_fields, is_split
-from .sequential import Sequential, decide, find_single_key_violation
+from .sequential import OUT_OF_TIME, Sequential, decide, find_single_key_violation
 from .sessions import GUARANTEES, SessionViolation, describe_violation, find_violations, status
 from .sessions import as_data as broken_as_data
 from .staleness import Staleness, measure_register
@@ -64,14 +66,14 @@ class Graded:
 
     model: Model
     sequential: Sequential
-    key_by_key: bool
-    keys: tuple[Value, ...]
-    left_out: int
-    traced: int
-    untraced: int
-    guarantees: Mapping[str, str]
-    broken: tuple[SessionViolation, ...]
-    staleness: tuple[Staleness, ...]
+    key_by_key: bool = False
+    keys: tuple[Value, ...] = ()
+    left_out: int = 0
+    traced: int = 0
+    untraced: int = 0
+    guarantees: Mapping[str, str] = field(default_factory=dict)
+    broken: tuple[SessionViolation, ...] = ()
+    staleness: tuple[Staleness, ...] = ()
     repeated: int = 0
     """How many acknowledged writes have a value that is not unique."""
     split: bool = False
@@ -85,14 +87,17 @@ class Graded:
 def grade(history: History, model: Model, budget: Budget, suspects: Collection[Value] | None = None) -> Graded:
     """Determine which weaker guarantees a history still meets.
 
-    `suspects` are the keys that may not be linearizable, or None for all keys.
+    `suspects` are the keys that may not be linearizable, or None for all keys. If the time runs out, whatever is not
+    decided by then is unknown.
     """
-    with without_collector():
-        return _check_weaker_levels(history, model, budget, suspects)
+    try:
+        with without_collector(), time_limit(Deadline(budget).spent):
+            return _check_weaker_levels(history, model, suspects)
+    except TooLongError:
+        return Graded(model, OUT_OF_TIME)
 
 
-def _check_weaker_levels(history: History, model: Model, budget: Budget, suspects: Collection[Value] | None) -> Graded:
-    deadline = None if budget.seconds is None else monotonic() + budget.seconds
+def _check_weaker_levels(history: History, model: Model, suspects: Collection[Value] | None) -> Graded:
     by_key, left_out = _select_keys(model, history, suspects)
     has_anonymous = history.labels.anonymous > 0
     has_doubtful_clients = bool(doubtful_client_fields(history))
@@ -107,8 +112,11 @@ def _check_weaker_levels(history: History, model: Model, budget: Budget, suspect
         # Kinds of violations that an earlier key has shown are skipped.
         known = [(violation.guarantees, violation.order) for violation in violations]
         violations += find_violations(register, graph, known)
+    staleness = tuple(map(measure_register, registers))
 
-    result = _check_sequential(model, history, graphs, deadline)
+    result = OUT_OF_TIME
+    with suppress(TooLongError):  # The search may take all remaining time, which must not cost the results above.
+        result = _check_sequential(model, history, graphs)
     if result.validity is Validity.VALID and has_anonymous:  # Such operations fit almost any order.
         result = Sequential(Validity.UNKNOWN, "some operations have no client")
     elif result.validity is Validity.VALID and has_doubtful_clients:
@@ -117,7 +125,8 @@ def _check_weaker_levels(history: History, model: Model, budget: Budget, suspect
     key_by_key = False
     lacks_order_across_keys = result.validity is not Validity.VALID and result.scope == "all keys"
     if lacks_order_across_keys and registers and not (left_out or has_anonymous or has_doubtful_clients):
-        key_by_key = all(_is_sequential_alone(model, register, graph) for register, graph in graphs.values())
+        with suppress(TooLongError):
+            key_by_key = all(_is_sequential_alone(model, register, graph) for register, graph in graphs.values())
 
     return Graded(
         model=model,
@@ -129,7 +138,7 @@ def _check_weaker_levels(history: History, model: Model, budget: Budget, suspect
         untraced=sum(len(register.unwritten) + len(register.ambiguous) for register in registers),
         guarantees={guarantee.title: status(guarantee, violations) for guarantee in GUARANTEES} if registers else {},
         broken=tuple(violations),
-        staleness=tuple(map(measure_register, registers)),
+        staleness=staleness,
         repeated=sum(map(_count_repeated_writes, registers)),
         split=is_split(history),
         anonymous=has_anonymous,
@@ -159,7 +168,6 @@ def _check_sequential(
     model: Model,
     history: History,
     known: Mapping[Value, tuple[Versions, VersionGraph]],
-    deadline: float | None,
 ) -> Sequential:
     for register, graph in known.values():
         impossible = find_single_key_violation(model, register, graph)
@@ -172,9 +180,7 @@ def _check_sequential(
         others = History(tuple(each for each in history.operations if model.partition(each) not in known))
         registers = {each.key: (each, version_graph(each)) for each in versions(model, others)} | dict(known)
     limit = MAX_CONFIGURATIONS if len(history) <= MAX_SEARCHED_OPERATIONS else 0
-    return decide(
-        model, history.operations, registers, deadline=deadline, configurations=limit, cells=MAX_PRECEDENCE_CELLS
-    )
+    return decide(model, history.operations, registers, configurations=limit, cells=MAX_PRECEDENCE_CELLS)
 
 
 def _is_sequential_alone(model: Model, register: Versions, graph: VersionGraph) -> bool:

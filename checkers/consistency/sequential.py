@@ -21,9 +21,9 @@ from typing import Final, Literal
 
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
-from splitbrain.support.real_time import monotonic
 
 from ..checker import Budget, Checker
+from ..linearizability.remaining_budget import Deadline
 from ..models.model import ANY, Model
 from ..models.values import on_key
 from ..orders.interleaving import interleave
@@ -32,6 +32,7 @@ from ..orders.sequential_orders import guess, is_sequential
 from ..orders.version_graph import ALL_GUARANTEES, ALWAYS, VersionGraph, version_graph
 from ..orders.versions import Versions, versions
 from ..signatures import Signature, Signatures
+from ..time_limit import TooLongError, time_limit
 from ..verdict import Validity, Verdict
 from .sessions import describe_violation, find_violations
 
@@ -58,6 +59,9 @@ class Sequential:
     scope: Scope = "all keys"
 
 
+OUT_OF_TIME: Final = Sequential(Validity.UNKNOWN, "the time limit was reached")
+
+
 def sequential(model: Model) -> Checker:
     """Return a checker for sequential consistency across all keys."""
     return _SequentialChecker(model)
@@ -68,14 +72,13 @@ def decide(
     operations: Sequence[Operation],
     registers: Mapping[Value, tuple[Versions, VersionGraph]],
     *,
-    deadline: float | None = None,
     configurations: int = DEFAULT_MAX_CONFIGURATIONS,
     cells: int = MAX_CLOCK_CELLS,
 ) -> Sequential:
     """Decide whether the operations have a sequential order.
 
-    `registers` has an entry for every key if the model is a register, and is empty otherwise. `deadline` is a
-    `monotonic` time. `configurations` limits the search (0 disables it), and `cells` limits the precedence table.
+    `registers` has an entry for every key if the model is a register, and is empty otherwise. `configurations` limits
+    the search (0 disables it), and `cells` limits the precedence table. Raise TooLongError at the `time_limit`.
     """
     pairs = list(registers.values())
     for register, graph in pairs:
@@ -90,7 +93,7 @@ def decide(
         order = guess(all_versions, graphs)
         if order is not None and is_sequential(model, operations, order):
             return _valid_result(operations, order)
-        saturated = saturate(all_versions, deadline, cells)
+        saturated = saturate(all_versions, cells)
         if saturated.cycle:
             return _cycle_result(model, saturated)
         links = saturated.links
@@ -99,7 +102,7 @@ def decide(
             return _valid_result(operations, order)
     if not configurations:
         return Sequential(Validity.UNKNOWN, "no order was found in linear time")
-    return _search(model, operations, links, deadline, configurations)
+    return _search(model, operations, links, configurations)
 
 
 def find_single_key_violation(model: Model, register: Versions, graph: VersionGraph) -> Sequential | None:
@@ -185,7 +188,6 @@ def _search(
     model: Model,
     operations: Sequence[Operation],
     links: Sequence[tuple[int, int]],
-    deadline: float | None,
     configurations: int,
 ) -> Sequential:
     objects: dict[Value, list[Operation]] = {}
@@ -193,11 +195,11 @@ def _search(
         objects.setdefault(model.partition(operation), []).append(operation)
     if len(objects) > 1:
         for key, key_operations in objects.items():
-            result = interleave(model, key_operations, links, deadline, configurations // len(objects))
+            result = interleave(model, key_operations, links, configurations // len(objects))
             if result.order is None and not result.reason:  # A search that gave up has a reason.
                 reason = f"the operations{on_key(key)} alone have no sequential order"
                 return Sequential(Validity.INVALID, reason, operations=_indexes(key_operations), scope="one key")
-    result = interleave(model, operations, links, deadline, configurations)
+    result = interleave(model, operations, links, configurations)
     if result.order is None:
         if result.reason:
             return Sequential(Validity.UNKNOWN, result.reason)
@@ -221,11 +223,13 @@ class _SequentialChecker:
         return dict.fromkeys(self.model.functions, Signature())
 
     def check(self, history: History, budget: Budget) -> Verdict:
-        registers = {}
-        if self.model.access is not None:
-            registers = {each.key: (each, version_graph(each)) for each in versions(self.model, history)}
-        deadline = None if budget.seconds is None else monotonic() + budget.seconds
         configurations = DEFAULT_MAX_CONFIGURATIONS if budget.configurations is None else budget.configurations
-        result = decide(self.model, history.operations, registers, deadline=deadline, configurations=configurations)
+        try:
+            with time_limit(Deadline(budget).spent):
+                all_versions = () if self.model.access is None else versions(self.model, history)
+                registers = {each.key: (each, version_graph(each)) for each in all_versions}
+                result = decide(self.model, history.operations, registers, configurations=configurations)
+        except TooLongError:
+            result = OUT_OF_TIME
         details = {"scope": result.scope, "operations": result.operations, "ordered": len(result.order)}
         return Verdict(self.name, result.validity, result.reason, details=details)

@@ -53,6 +53,7 @@ from ..orders.version_graph import (
 from ..orders.versions import Versions, versions
 from ..signatures import Signature, Signatures
 from ..ties import allows_for_ties
+from ..time_limit import in_time, time_limited
 from ..verdict import Validity, Verdict
 from .ambiguous_reads import Finding, decide, violation
 
@@ -163,14 +164,14 @@ def _missed_own_writes(register: Versions) -> dict[Order, tuple[Step, ...]]:
     """
     calls: dict[Hashable, list[int]] = {}  # The call positions of each value's writers.
     slowest: dict[Hashable, list[Operation]] = {}  # For each of these calls, the latest-returning writer so far.
-    for operation in register.operations:
+    for operation in in_time(register.operations):
         value = register.access[operation.index].writes
         calls.setdefault(value, []).append(operation.call)
         writers = slowest.setdefault(value, [])
         writers.append(max((*writers[-1:], operation), key=lambda each: inf if each.return_ is None else each.return_))
 
     missed: dict[Order, tuple[Step, ...]] = {}
-    for write, read in _reads_after_own_writes(register):
+    for write, read in in_time(_reads_after_own_writes(register)):
         if ANY not in (register.value_written(write), register.value_read(read)):
             continue  # Both values are traceable, so the graph covers this pair.
         value = register.access[read.index].reads
@@ -231,7 +232,7 @@ def _shortest_cycle_through(graph: VersionGraph, start: int, component: frozense
     edges, versions = graph.edges, graph.versions
 
     def following(state: int) -> Iterator[int]:
-        for target, label, _ in edges[state // 2]:
+        for target, label, _ in in_time(edges[state // 2]):
             if label & mask and target in component:
                 is_other_version = target != start and target < versions
                 yield 2 * target + (state % 2 or is_other_version)
@@ -270,6 +271,7 @@ class _SessionChecker(Struct, frozen=True):
     def signatures(self, history: History) -> Signatures:
         return dict.fromkeys(self.model.functions, Signature())
 
+    @time_limited
     @allows_for_ties
     def check(self, history: History, budget: Budget) -> Verdict:
         registers = versions(self.model, history)
@@ -290,7 +292,7 @@ class _SessionChecker(Struct, frozen=True):
                 self.name, Validity.INVALID, describe_violation(self.model, violations[0]) + more, details=details
             )
         # Try each possible writer of repeated values.
-        result = decide(self.model, registers, self._finding, budget)
+        result = decide(self.model, registers, self._finding)
         if not result.holds:
             reason = result.reason if result.evidence is None else result.evidence.sentences[0]
             return Verdict(self.name, result.validity, reason, tuple(filter(None, [result.evidence])), details)

@@ -34,6 +34,7 @@ from ..orders.versions import Versions, versions
 from ..orders.write_orders import Write, age, by_end, by_need, by_zone, no_older_than_one
 from ..signatures import Signature, Signatures
 from ..ties import allows_for_ties
+from ..time_limit import in_time, time_limited
 from ..verdict import Validity, Verdict
 
 
@@ -89,7 +90,7 @@ def measure_register(register: Versions) -> Staleness:
     ages: Counter[int] = Counter()
     stalest: Operation | None = None
     stalest_age = stalest_overdue_ns = 0
-    for read_age, overdue_ns, read in _minimum_ages(timed_writes):
+    for read_age, overdue_ns, read in in_time(_minimum_ages(timed_writes)):
         ages[read_age] += 1
         if (read_age, overdue_ns) > (stalest_age, stalest_overdue_ns):
             stalest, stalest_age, stalest_overdue_ns = read, read_age, overdue_ns
@@ -145,7 +146,7 @@ def _timed_writes(register: Versions) -> tuple[list[_TimedWrite], int]:
         # Treat it as a write that ended before the first event.
         timed_writes.append(_TimedWrite(Write(-1, -1, _last_call(readers)), 0, readers))
 
-    for writer in _writers(register):
+    for writer in in_time(_writers(register)):
         all_readers = register.readers.get(register.value_written(writer), ())
         readers = tuple(each for each in all_readers if not each.precedes(writer))
         unexplained += len(all_readers) - len(readers)
@@ -202,6 +203,7 @@ class _StalenessChecker(Struct, frozen=True):
     def signatures(self, history: History) -> Signatures:
         return dict.fromkeys(self.model.functions, Signature())
 
+    @time_limited
     @allows_for_ties
     def check(self, history: History, budget: Budget) -> Verdict:
         registers = versions(self.model, history)

@@ -95,7 +95,7 @@ def _set_anomalies(replicated: ReplicatedObject) -> list[ValueAnomaly]:
         confirmed = [element for element in unconfirmed if element in returned]
         confirmations += [(unconfirmed.pop(element), read) for element in confirmed]
 
-    anomalies = sets.impossible_elements(replicated.operations)
+    anomalies = list(sets.impossible_elements(replicated.operations))
     for read in replicated.final_reads:
         returned = _elements(read.output)
         anomalies += [

@@ -9,7 +9,7 @@ For example, after an acknowledged `add 5` and a timed-out `add 2`, the bounds a
 """
 
 from bisect import bisect_left
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import accumulate
 from operator import attrgetter
 from typing import Final
@@ -24,6 +24,7 @@ from ..findings import ValueAnomaly, verdict
 from ..responses import COUNTER_UPDATES, check_both_meanings, normalize_responses, with_null_as_zero
 from ..signatures import INTEGER, INTEGER_OR_NIL, Signature, Signatures
 from ..ties import allows_for_ties
+from ..time_limit import in_time, time_limited, while_time_lasts
 from ..unread_writes import unread_writes
 from ..verdict import Verdict
 
@@ -43,6 +44,7 @@ class _Counter(Struct, frozen=True):
     def signatures(self, history: History) -> Signatures:
         return SIGNATURES
 
+    @time_limited
     @allows_for_ties
     def check(self, history: History, budget: Budget) -> Verdict:
         return check_counters(self._check_bounds, history)
@@ -52,7 +54,7 @@ class _Counter(Struct, frozen=True):
         for operation in history.operations:
             if operation.f == "read" or operation.f in COUNTER_UPDATES:
                 by_key.setdefault(operation.key, []).append(operation)
-        anomalies = [finding for operations in by_key.values() for finding in out_of_bounds(operations)]
+        anomalies = [*while_time_lasts(each for operations in by_key.values() for each in out_of_bounds(operations))]
         reads = sum(each.f == "read" and each.outcome == "ok" for each in history.operations)
         unknown = "" if reads else "no read succeeded, so the counter was not checked"
         summary = f"all {reads} reads are within their bounds"
@@ -86,13 +88,11 @@ def check_counters(check: Callable[[History], Verdict], history: History) -> Ver
     return next(check_both_meanings(lambda variant: iter([check(variant)]), history, COUNTER_UPDATES, "sums"))
 
 
-def out_of_bounds(operations: Sequence[Operation]) -> list[ValueAnomaly]:
+def out_of_bounds(operations: Sequence[Operation]) -> Iterator[ValueAnomaly]:
     """Find the responses that are outside their bounds."""
-    anomalies = []
     for read, bounds in reads_with_bounds(operations):
         if missed := bounds.describe_miss(read.output):
-            anomalies.append(ValueAnomaly(missed, read.output, (read,)))
-    return anomalies
+            yield ValueAnomaly(missed, read.output, (read,))
 
 
 def reads_with_bounds(operations: Sequence[Operation], *, lagging: bool = False) -> list[tuple[Operation, Bounds]]:
@@ -108,7 +108,7 @@ def reads_with_bounds(operations: Sequence[Operation], *, lagging: bool = False)
     certain_decrease = _PrefixSums((update.return_, min(0, _amount(update))) for update in acknowledged)
 
     results = []
-    for read in operations:
+    for read in in_time(operations):
         returns_sum = read.f == "read" or (read.f in COUNTER_UPDATES and read.output is not None)
         if returns_sum and read.outcome == "ok" and read.return_ is not None:
             # An update is certain if it returned before the read began, and possible if it began before the read ended.
@@ -154,7 +154,7 @@ class _PrefixSums:
     """Prefix sums of amounts, by event position."""
 
     def __init__(self, amounts: Iterable[tuple[int | None, int]]) -> None:
-        rows = sorted((position, amount) for position, amount in amounts if position is not None)
+        rows = sorted((position, amount) for position, amount in in_time(amounts) if position is not None)
         self._positions = [position for position, _ in rows]
         self._sums = [0, *accumulate(amount for _, amount in rows)]
 

@@ -25,6 +25,7 @@ from ..models.operation_names import have_no_input, inputs, outputs_of
 from ..responses import check_both_meanings, resembles_status_code, without_responses
 from ..signatures import Signature, Signatures
 from ..ties import allows_for_ties
+from ..time_limit import in_time, time_limited, while_time_lasts
 from ..verdict import Verdict
 
 _NAMES_OR_DURATIONS = "the tokens increase only if the inputs of acquire name separate locks: record each lock as a key"
@@ -43,6 +44,7 @@ class _Lock:
     def signatures(self, history: History) -> Signatures:
         return {"acquire": Signature(), "release": Signature()}
 
+    @time_limited
     @allows_for_ties
     def check(self, history: History, budget: Budget) -> Verdict:
         may_have_durations = _may_have_durations(history)
@@ -64,11 +66,14 @@ class _Lock:
             if operation.f in ("acquire", "release"):
                 by_key.setdefault(operation.key, []).append(operation)
         unknown_holders = "" if self.leases else unknown_holders_reason(history)
-        anomalies: list[ValueAnomaly] = []
-        for key, operations in by_key.items():
-            anomalies += fencing_violations(key, operations)
-            if not self.leases and not unknown_holders:
-                anomalies += overlapping_holds(key, operations, has_ties=history.coarse)
+
+        def violations() -> Iterator[ValueAnomaly]:
+            for key, operations in by_key.items():
+                yield from fencing_violations(key, operations)
+                if not self.leases and not unknown_holders:
+                    yield from overlapping_holds(key, operations, has_ties=history.coarse)
+
+        anomalies = [*while_time_lasts(violations())]
         acquired = sum(each.f == "acquire" and each.outcome == "ok" for each in history.operations)
         unknown = history.source.unjudged if acquired else "the lock was never acquired"
         if acquired and self.leases and not any(token(each) is not None for each in history):
@@ -92,18 +97,18 @@ def _has_one_acknowledgement(history: History) -> bool:
 
 
 def overlapping_holds(key: Value, operations: Sequence[Operation], *, has_ties: bool = False) -> list[ValueAnomaly]:
-    """Find pairs of acquires whose processes certainly held the lock at the same time."""
+    """Find pairs of acquires whose processes certainly held the lock at the same time: up to two per acquire."""
     releases = {process: _Releases(own, has_ties=has_ties) for process, own in _by_process(operations).items()}
     # (begin, end, acquire), in event positions. A hold is empty if a release may already be in flight at `begin`.
     holds = [
         (operation.return_, releases[operation.process].earliest_call_after(operation), operation)
-        for operation in operations
+        for operation in in_time(operations)
         if operation.f == "acquire" and operation.outcome == "ok" and operation.return_ is not None
     ]
     holds.sort(key=lambda hold: hold[0])
     anomalies = []
     open_holds: dict[int, tuple[float, Operation]] = {}  # For each process, (end, acquire) of the hold that ends last.
-    for begin, end, operation in holds:
+    for begin, end, operation in in_time(holds):
         for process, (until, other) in list(open_holds.items()):
             if until <= begin:
                 del open_holds[process]
@@ -111,6 +116,8 @@ def overlapping_holds(key: Value, operations: Sequence[Operation], *, has_ties: 
                 anomalies.append(ValueAnomaly("held by two", key, (other, operation)))
         if operation.process not in open_holds or end > open_holds[operation.process][0]:
             open_holds[operation.process] = end, operation
+        if len(open_holds) > 2:  # Of the two that end last, one belongs to another process than the next acquire.
+            del open_holds[min(open_holds, key=lambda process: open_holds[process][0])]
     return anomalies
 
 
@@ -150,7 +157,7 @@ def fencing_violations(key: Value, operations: Sequence[Operation]) -> list[Valu
     anomalies: list[ValueAnomaly] = []
     greatest_acquire: Operation | None = None
     returned_count = 0
-    for operation in sorted(granted, key=lambda each: each.call):
+    for operation in in_time(sorted(granted, key=lambda each: each.call)):
         while returned_count < len(by_return) and by_return[returned_count].precedes(operation):
             earlier = by_return[returned_count]
             if greatest_acquire is None or _required_token(earlier) > _required_token(greatest_acquire):

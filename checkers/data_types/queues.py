@@ -5,7 +5,7 @@ Each key is a separate queue. The model `queue` also checks the order.
 """
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from splitbrain.histories.history import History
@@ -16,8 +16,10 @@ from ..findings import Doubt, ValueAnomaly, non_list_outputs, verdict
 from ..models.values import canonical
 from ..signatures import LIST_OR_NIL, Signature, Signatures
 from ..ties import allows_for_ties
+from ..time_limit import in_time, time_limited, while_time_lasts
 from ..unread_writes import unread_writes
 from ..verdict import Verdict
+from .insertions import Insertions
 
 
 def total_queue(*, at_most_once: bool = True) -> Checker:
@@ -33,6 +35,7 @@ class _TotalQueue:
     def signatures(self, history: History) -> Signatures:
         return {"enqueue": Signature(), "dequeue": Signature(), "drain": Signature(output=LIST_OR_NIL)}
 
+    @time_limited
     @allows_for_ties
     def check(self, history: History, budget: Budget) -> Verdict:
         by_key: dict[Value, list[Operation]] = {}
@@ -43,9 +46,9 @@ class _TotalQueue:
         counts: Counter[str] = Counter()
         doubts: list[Doubt] = []
         unread = []
-        for operations in by_key.values():
-            missing = _MissingElements(operations, at_most_once=self.at_most_once)
-            anomalies += self._check_deliveries(operations, counts) + missing.anomalies()
+        queues = ((each, _MissingElements(each, at_most_once=self.at_most_once)) for each in by_key.values())
+        for operations, missing in while_time_lasts(queues):
+            anomalies += [*while_time_lasts(self._check_deliveries(operations, counts)), *missing.anomalies()]
             doubts += missing.doubts()
             reads = [each for each in operations if each.f == "drain" or leaves_empty(each)]
             unread.append((missing.maybe_queued, reads))
@@ -58,36 +61,30 @@ class _TotalQueue:
         unknown = "" if counts["dequeued"] or counts["recovered"] else "no element was dequeued"
         return verdict(self.name, anomalies, summary, unknown_reason=unknown, doubts=doubts, details=dict(counts))
 
-    def _check_deliveries(self, operations: Sequence[Operation], counts: Counter[str]) -> list[ValueAnomaly]:
-        """Return the anomalies among one queue's dequeued elements, and add its statistics to `counts`."""
-        enqueued: dict[object, list[Operation]] = {}
-        for operation in operations:
-            if operation.f == "enqueue":
-                enqueued.setdefault(canonical(operation.input), []).append(operation)
-        taken = [
-            (canonical(value), value, operation) for operation in operations for value in _dequeued_values(operation)
-        ]
-        dequeue_counts = Counter(element for element, _, _ in taken)
-        anomalies: list[ValueAnomaly] = []
-        for element, value, operation in taken:
-            enqueues = [enqueue for enqueue in enqueued.get(element, ()) if not operation.precedes(enqueue)]
-            if not enqueues:
-                anomalies.append(ValueAnomaly("never enqueued", value, (operation,)))
-            elif all(enqueue.outcome == "fail" for enqueue in enqueues):
-                anomalies.append(ValueAnomaly("refused, yet dequeued", value, (enqueues[0], operation)))
-        for element, enqueues in enqueued.items():
+    def _check_deliveries(self, operations: Sequence[Operation], counts: Counter[str]) -> Iterator[ValueAnomaly]:
+        """Yield the anomalies among one queue's dequeued elements, and add its statistics to `counts`."""
+        inserts = Insertions(operations, "enqueue")
+        takers: dict[object, list[Operation]] = {}
+        for operation in in_time(operations):
+            for value in in_time(_dequeued_values(operation)):
+                element = canonical(value)
+                takers.setdefault(element, []).append(operation)
+                if inserts.is_invented(element, operation):
+                    yield ValueAnomaly("never enqueued", value, (operation,))
+                elif inserts.is_refused(element, operation):
+                    yield ValueAnomaly("refused, yet dequeued", value, (inserts.by_element[element][0], operation))
+        for element, enqueues in in_time(inserts.by_element.items()):
+            dequeued = len(takers.get(element, ()))
             possible = sum(enqueue.outcome != "fail" for enqueue in enqueues)
             acknowledged = sum(enqueue.outcome == "ok" for enqueue in enqueues)
             counts["acknowledged"] += acknowledged
-            counts["dequeued"] += min(dequeue_counts[element], acknowledged)
+            counts["dequeued"] += min(dequeued, acknowledged)
             # An element is recovered if it was dequeued although the outcome of its enqueue is unknown.
-            counts["recovered"] += max(0, min(dequeue_counts[element], possible) - acknowledged)
-            if possible and dequeue_counts[element] > possible:  # If all enqueues failed, that is reported above.
-                counts["duplicated"] += dequeue_counts[element] - possible
+            counts["recovered"] += max(0, min(dequeued, possible) - acknowledged)
+            if possible and dequeued > possible:  # If all enqueues failed, that is reported above.
+                counts["duplicated"] += dequeued - possible
                 if self.at_most_once:
-                    takers = tuple(operation for other, _, operation in taken if other == element)
-                    anomalies.append(ValueAnomaly("dequeued too often", enqueues[0].input, takers))
-        return anomalies
+                    yield ValueAnomaly("dequeued too often", enqueues[0].input, tuple(takers[element]))
 
 
 class _MissingElements:
@@ -126,7 +123,7 @@ class _MissingElements:
         self.gone: list[Operation] = []
         self.maybe_queued: list[Operation] = []
         deliveries = Counter(canonical(value) for each in operations for value in _dequeued_values(each))
-        for enqueue in acknowledged:
+        for enqueue in in_time(acknowledged):
             element = canonical(enqueue.input)
             if deliveries[element]:
                 deliveries[element] -= 1

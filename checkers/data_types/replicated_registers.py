@@ -66,7 +66,7 @@ def rollbacks(registers: Sequence[ReplicatedRegister]) -> Iterator[ValueAnomaly]
     operations += [read for register in registers for read in register.reads if register.only_source(read)]
     operations.sort(key=lambda operation: operation.index)
     position = {operation.index: number for number, operation in enumerate(operations)}
-    past = CausalPast(operations)
+    past = CausalPast(operations, keeps_all=True)
     if past.unordered:  # The causal checker reports the cycle.
         return
 

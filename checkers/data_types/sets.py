@@ -8,8 +8,11 @@ is acknowledged or a read returns it. The reads invoked after that classify it:
 - never read: there is no such read, and no other read contains it.
 """
 
-from collections.abc import Iterable, Sequence
+from bisect import bisect_right
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from itertools import filterfalse
+from operator import attrgetter
 from typing import Final
 
 from splitbrain.histories.history import History
@@ -20,8 +23,10 @@ from ..findings import ValueAnomaly, non_list_outputs, verdict
 from ..models.values import canonical
 from ..signatures import LIST_OR_NIL, Signature, Signatures
 from ..ties import allows_for_ties
+from ..time_limit import count_steps, in_time, time_limited, while_time_lasts
 from ..unread_writes import unread_writes
 from ..verdict import Verdict
+from .insertions import Insertions
 
 SIGNATURES: Final = {"add": Signature(), "read": Signature(output=LIST_OR_NIL)}
 
@@ -42,7 +47,7 @@ class Element:
     Attributes:
         state: "stable", "lost", "never read" or "unknown" (never known).
         counterexample: For a lost element, the operation that made it known and the last read that missed it.
-        stale_reads: For a stable element, the reads that missed it although it was known.
+        stale_read: For a stable element, the first read that missed it although it was known.
         latency: The time from becoming known to the last stale read, in nanoseconds.
         recovered: Whether it was read although the outcome of its add is unknown.
         unread_add: For an element that was never read, its acknowledged add.
@@ -51,7 +56,7 @@ class Element:
     value: Value
     state: str
     counterexample: tuple[Operation, ...] = ()
-    stale_reads: tuple[Operation, ...] = ()
+    stale_read: Operation | None = None
     latency: int = 0
     recovered: bool = False
     unread_add: Operation | None = None
@@ -65,6 +70,7 @@ class _SetFull:
     def signatures(self, history: History) -> Signatures:
         return SIGNATURES
 
+    @time_limited
     @allows_for_ties
     def check(self, history: History, budget: Budget) -> Verdict:
         by_key: dict[Value, list[Operation]] = {}
@@ -73,19 +79,18 @@ class _SetFull:
                 by_key.setdefault(operation.key, []).append(operation)
         elements: list[Element] = []
         unread = []
-        for operations in by_key.values():
-            classified = list(classify_elements(operations))
+        anomalies: list[ValueAnomaly] = []
+        for operations in while_time_lasts(by_key.values()):
+            anomalies += while_time_lasts(impossible_elements(operations))
+            classified = list(while_time_lasts(classify_elements(operations)))
             elements += classified
             unread_adds = [each.unread_add for each in classified if each.unread_add is not None]
             unread.append((unread_adds, [each for each in operations if each.f == "read"]))
-        anomalies = [finding for operations in by_key.values() for finding in impossible_elements(operations)]
         anomalies += [
             ValueAnomaly("lost", each.value, each.counterexample) for each in elements if each.state == "lost"
         ]
         if self.linearizable:
-            anomalies += [
-                ValueAnomaly("stale", each.value, each.stale_reads[:1]) for each in elements if each.stale_reads
-            ]
+            anomalies += [ValueAnomaly("stale", each.value, (each.stale_read,)) for each in elements if each.stale_read]
         # A malformed read replaces the other anomalies, because its elements would all seem lost.
         anomalies = non_list_outputs(history.operations, "read") or anomalies
         reads = sum(each.f == "read" and each.outcome == "ok" for each in history.operations)
@@ -93,7 +98,7 @@ class _SetFull:
             state: sum(each.state == state for each in elements)
             for state in ("stable", "lost", "never read", "unknown")
         }
-        counts["stale"] = sum(bool(each.stale_reads) for each in elements)
+        counts["stale"] = sum(bool(each.stale_read) for each in elements)
         counts["recovered"] = sum(each.recovered for each in elements)
         latencies = sorted(each.latency for each in elements if each.state == "stable")
         details = {
@@ -118,53 +123,42 @@ def _quantile(ordered: Sequence[int], share: float) -> int:
     return ordered[min(len(ordered) - 1, int(share * len(ordered)))]
 
 
-def impossible_elements(operations: Sequence[Operation]) -> list[ValueAnomaly]:
+def impossible_elements(operations: Sequence[Operation]) -> Iterator[ValueAnomaly]:
     """Find elements that were never added, whose adds all failed, or that occur twice in one read."""
-    adds: dict[object, list[Operation]] = {}
-    for operation in operations:
-        if operation.f == "add":
-            adds.setdefault(canonical(operation.input), []).append(operation)
-    anomalies: dict[tuple[str, object], ValueAnomaly] = {}
+    adds = Insertions(operations, "add")
+    reported = set()
     for read in _reads(operations):
         seen = set()
-        for value in _elements(read):
+        for value in in_time(_elements(read)):
             element = canonical(value)
-            if element in seen:
-                anomalies.setdefault(("duplicated", element), ValueAnomaly("duplicated", value, (read,)))
+            anomalies = [ValueAnomaly("duplicated", value, (read,))] if element in seen else []
             seen.add(element)
-            added = [each for each in adds.get(element, ()) if not read.precedes(each)]
-            if not added:
-                anomalies.setdefault(("never added", element), ValueAnomaly("never added", value, (read,)))
-            elif all(each.outcome == "fail" for each in added):
-                finding = ValueAnomaly("refused, yet visible", value, (added[0], read))
-                anomalies.setdefault(("refused", element), finding)
-    return list(anomalies.values())
+            if adds.is_invented(element, read):
+                anomalies.append(ValueAnomaly("never added", value, (read,)))
+            elif adds.is_refused(element, read):
+                anomalies.append(ValueAnomaly("refused, yet visible", value, (adds.by_element[element][0], read)))
+            for each in anomalies:
+                if (each.anomaly, element) not in reported:
+                    reported.add((each.anomaly, element))
+                    yield each
 
 
-def classify_elements(operations: Sequence[Operation]) -> Iterable[Element]:
+def classify_elements(operations: Sequence[Operation]) -> Iterator[Element]:
     """Classify each added element, in order of first add."""
-    reads = sorted(_reads(operations), key=lambda read: read.call)
-    contents = [{canonical(value) for value in _elements(read)} for read in reads]
-    adds: dict[object, list[Operation]] = {}
-    for operation in operations:
-        if operation.f == "add":
-            adds.setdefault(canonical(operation.input), []).append(operation)
-    present: dict[object, list[Operation]] = {}
-    for read, elements in zip(reads, contents, strict=True):
-        for element in elements:
-            present.setdefault(element, []).append(read)
-    for element, added in adds.items():
-        yield _classify(element, added, present.get(element, []), reads, contents)
+    reads = sorted(_reads(operations), key=attrgetter("call"))
+    containing: dict[object, list[int]] = {}
+    for position, read in enumerate(reads):
+        for element in set(map(canonical, in_time(_elements(read)))):
+            containing.setdefault(element, []).append(position)
+    for element, added in in_time(Insertions(operations, "add").by_element.items()):
+        positions = containing.get(element, [])
+        count_steps(len(positions))
+        yield _classify(added, reads, positions)
 
 
-def _classify(
-    element: object,
-    added: Sequence[Operation],
-    present: Sequence[Operation],
-    reads: Sequence[Operation],
-    contents: Sequence[set[object]],
-) -> Element:
-    """Classify one element. `present` are the reads that contain it, and `contents[i]` is the result of `reads[i]`."""
+def _classify(added: Sequence[Operation], reads: Sequence[Operation], positions: Sequence[int]) -> Element:
+    """Classify one element in time proportional to `positions`, which locate the reads that contain it."""
+    present = [reads[position] for position in positions]
     value = added[0].input
     acknowledged = [each for each in added if each.outcome == "ok"]
     witnesses = [each for each in (*acknowledged, *present) if each.return_ is not None]
@@ -172,17 +166,18 @@ def _classify(
         return Element(value, "unknown")
     first_witness = min(witnesses, key=lambda each: each.return_ or 0)  # The element is known from its return on.
     recovered = not acknowledged and any(each.outcome == "info" for each in added)
-    later = [index for index, read in enumerate(reads) if first_witness.precedes(read)]
-    absent = [reads[index] for index in later if element not in contents[index]]
+    later = range(bisect_right(reads, first_witness.return_ or 0, key=attrgetter("call")), len(reads))
     if not later and not present:
         return Element(value, "never read", unread_add=first_witness)
-    if not absent:
+    contains = set(positions).__contains__
+    first_miss = next((reads[position] for position in filterfalse(contains, later)), None)
+    if first_miss is None:
         return Element(value, "stable", recovered=recovered)
-    last_miss = absent[-1]
+    last_miss = reads[next(filterfalse(contains, reversed(later)))]
     # The element is not lost if a read that contains it may have followed the last read that missed it.
     if any(last_miss.precedes(read) or read.return_ is None or read.return_ > last_miss.call for read in present):
         latency = (last_miss.completed or last_miss.invoked) - (first_witness.completed or first_witness.invoked)
-        return Element(value, "stable", stale_reads=tuple(absent), latency=max(0, latency), recovered=recovered)
+        return Element(value, "stable", stale_read=first_miss, latency=max(0, latency), recovered=recovered)
     return Element(value, "lost", counterexample=(first_witness, last_miss), recovered=recovered)
 
 

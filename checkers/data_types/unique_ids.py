@@ -9,6 +9,7 @@ from ..checker import Budget, Checker
 from ..findings import ValueAnomaly, verdict
 from ..models.values import canonical
 from ..signatures import SOMETHING, Signature, Signatures
+from ..time_limit import time_limited, while_time_lasts
 from ..verdict import Verdict
 
 
@@ -19,9 +20,10 @@ class _UniqueIds:
     def signatures(self, history: History) -> Signatures:
         return {"generate": Signature(output=SOMETHING)}
 
+    @time_limited
     def check(self, history: History, budget: Budget) -> Verdict:
         by_id: dict[object, list[Operation]] = {}
-        for operation in history.operations:
+        for operation in while_time_lasts(history.operations):
             if operation.f == "generate" and operation.outcome == "ok":
                 by_id.setdefault(canonical(operation.output), []).append(operation)
         duplicates = [each for each in by_id.values() if len(each) > 1]

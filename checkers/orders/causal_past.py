@@ -5,14 +5,19 @@ x = 1, x = 2 and y = 3, and Q reads y = 3 and then x = 1. That last read `missed
 
 Each operation has a vector clock with an entry per *lane*. A lane is a process, except that an operation with an
 unknown outcome gets its own lane if its process continues, because it may take effect late.
+
+Clients that crash are replaced by new processes, so the number of lanes grows with the history. To stay small, the
+clocks forget the operations that are older than every write with which a later read must be compared.
 """
 
 from bisect import bisect_right
 from collections.abc import Hashable, Iterator, Sequence
+from itertools import accumulate
 
 from splitbrain.histories.operation import Operation
 
 from ..models.values import canonical
+from ..time_limit import count_steps, in_time
 from .graphs import topological_order
 from .process_order import ProcessOrder
 
@@ -22,17 +27,17 @@ class CausalPast:
 
     Each value must have exactly one write. `following` has each operation's direct successors: the next operation of
     its process, and the reads of its value. `unordered` has the operations on or after a cycle. If there are any, the
-    clocks are incomplete.
+    clocks are incomplete. With `keeps_all`, the clocks forget nothing, so that `precedes` can compare any operations.
     """
 
-    def __init__(self, operations: Sequence[Operation]) -> None:
+    def __init__(self, operations: Sequence[Operation], *, keeps_all: bool = False) -> None:
         self._operations = operations
         process_order = ProcessOrder(operations)
         self._lane_of = process_order.lane_of
         # The positions of writes and deletes: by (key, value) in `_writers`, and by key and lane in `_changes`.
         self._writers: dict[Hashable, list[int]] = {}
         self._changes: dict[Hashable, dict[int, list[int]]] = {}
-        for position, each in enumerate(operations):
+        for position, each in enumerate(in_time(operations)):
             if each.f != "read":
                 self._writers.setdefault(_version(each), []).append(position)
                 by_lane = self._changes.setdefault(canonical(each.key), {})
@@ -40,7 +45,7 @@ class CausalPast:
         self.following: list[list[int]] = [[] for _ in operations]
         # The last position visited in each lane. A lane that forks from a process starts after the fork point.
         last_in_lane = {self._lane_of[after]: before for before, after in process_order.forks}
-        for position, lane in enumerate(self._lane_of):
+        for position, lane in enumerate(in_time(self._lane_of)):
             for before in (last_in_lane.get(lane), self.source(position)):
                 if before is not None:
                     self.following[before].append(position)
@@ -50,9 +55,11 @@ class CausalPast:
         self.unordered = {*range(len(operations))} - {*order}
         self._clocks: list[dict[int, int]] = [{}] * len(operations)
         """Per operation, the last causally preceding position in each other lane. Equal clocks may be shared."""
-        for position in order:
+        self._rank = dict(zip(order, range(len(order)), strict=True))
+        horizons = [0] * len(order) if keeps_all or self.unordered else self._horizons(order)
+        for position in () if self.unordered else order:
             for after in self.following[position]:
-                self._propagate_clock(position, after)
+                self._propagate_clock(position, after, horizons[self._rank[after]])
 
     def source(self, read: int) -> int | None:
         """Return the write that the operation read from, or None if it did not read a value."""
@@ -65,15 +72,21 @@ class CausalPast:
 
     def missed(self) -> Iterator[tuple[int, int]]:
         """Yield (write or delete, read) where the read causally follows the former, but returns a value it replaced."""
-        for read, each in enumerate(self._operations):
+        for read, each in enumerate(in_time(self._operations)):
             if each.f != "read":
                 continue
             changes = self._changes.get(canonical(each.key), {})
             # `latest` has each lane's last update of the key in the read's causal past.
-            known = ((updates, bisect_right(updates, self._last_seen(read, lane))) for lane, updates in changes.items())
+            lanes = changes.keys() & {self._lane_of[read], *self._clocks[read]}
+            count_steps(len(lanes))
+            known = (
+                (changes[lane], bisect_right(changes[lane], self._last_seen(read, lane))) for lane in sorted(lanes)
+            )
             latest = [updates[count - 1] for updates, count in known if count]
             sources = [
-                position for position in self._writers.get(_version(each), ()) if not self.precedes(read, position)
+                position
+                for position in in_time(self._writers.get(_version(each), ()))
+                if not self.precedes(read, position)
             ]
             # A read of null can have several possible sources. It is a violation only if each has a newer update.
             overwrites = [
@@ -88,16 +101,37 @@ class CausalPast:
         """Return the lane's last position in the operation's causal past, itself included, or -1."""
         return position if self._lane_of[position] == lane else self._clocks[position].get(lane, -1)
 
-    def _propagate_clock(self, position: int, successor: int) -> None:
-        """Merge an operation and its clock into the clock of a direct successor."""
+    def _horizons(self, order: Sequence[int]) -> list[int]:
+        """Return for each rank in the order the lowest rank that `missed` looks up in its clock, or in a later one."""
+        # `missed` compares a read only with its sources and the updates in between. For null, any update counts.
+        first_update: dict[Hashable, int] = {}
+        spans: dict[Hashable, tuple[int, int]] = {}  # The first and last rank of each value's reads and writes.
+        for rank, position in enumerate(in_time(order)):
+            operation = self._operations[position]
+            version = key, _ = _version(operation)
+            if operation.f != "read":
+                first_update.setdefault(key, rank)
+            first, _ = spans.get(version, (rank, rank))
+            if operation.f == "read" and operation.output is None:
+                first = min(first, first_update.get(key, rank))
+            spans[version] = first, rank
+        lowest = list(range(len(order)))
+        for first, last in spans.values():
+            lowest[last] = first
+        return [*accumulate(reversed(lowest), min)][::-1]
+
+    def _propagate_clock(self, position: int, successor: int, horizon: int) -> None:
+        """Merge an operation and its clock into that of a direct successor. Omit entries ranked below `horizon`."""
         lane, clock = self._lane_of[position], self._clocks[successor]
+        count_steps(1 + len(self._clocks[position]))
         if not clock and lane == self._lane_of[successor]:
             self._clocks[successor] = self._clocks[position]
             return
         seen = {**self._clocks[position], lane: position}
-        self._clocks[successor] = clock | {each: last for each, last in seen.items() if last > clock.get(each, -1)}
+        merged = clock | {each: last for each, last in seen.items() if last > clock.get(each, -1)}
+        self._clocks[successor] = {each: last for each, last in merged.items() if self._rank[last] >= horizon}
 
 
-def _version(operation: Operation) -> Hashable:
+def _version(operation: Operation) -> tuple[Hashable, Hashable]:
     value = {"read": operation.output, "write": operation.input}.get(operation.f)
     return canonical(operation.key), canonical(value)

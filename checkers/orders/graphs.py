@@ -10,6 +10,8 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from heapq import heapify, heappop, heappush
 
+from ..time_limit import count_steps
+
 
 def components(nodes: Iterable[int], successors: Callable[[int], Iterable[int]]) -> Iterator[list[int]]:
     """The strongly connected components of more than one node, with their nodes in ascending order.
@@ -30,6 +32,7 @@ def components(nodes: Iterable[int], successors: Callable[[int], Iterable[int]])
         unassigned_set.add(root)
         call_stack = [(root, iter(successors(root)))]
         while call_stack:
+            count_steps(1)
             node, remaining = call_stack[-1]
             for successor in remaining:
                 if successor not in visit_number:
@@ -122,6 +125,7 @@ def topological_order(after: Sequence[Sequence[int]], ranks: Sequence[float]) ->
     heapify(ready)
     order = []
     while ready:
+        count_steps(1)
         _, node = heappop(ready)
         order.append(node)
         for target in after[node]:

@@ -17,11 +17,11 @@ from typing import Final, TypeAlias
 from msgspec import Struct
 
 from splitbrain.histories.operation import Operation, Value
-from splitbrain.support.real_time import monotonic
 
 from ..linearizability.engines.columns import NOWHERE, Table, TooManyStatesError
 from ..models.model import ANY, Access, Model
 from ..models.values import canonical
+from ..time_limit import count_steps, in_time
 from .process_order import ProcessOrder
 
 MAX_STORED_INTEGERS: Final = 20_000_000
@@ -29,6 +29,9 @@ MAX_STORED_INTEGERS: Final = 20_000_000
 
 MAX_STATES: Final = 1_000_000
 """The maximum number of distinct model states."""
+
+MODEL_STEP_COST: Final = 10
+"""The number of steps that a call of the model counts towards the time limit, because it may copy a large state."""
 
 
 class InterleavingResult(Struct, frozen=True):
@@ -42,19 +45,18 @@ def interleave(
     model: Model,
     operations: Sequence[Operation],
     links: Iterable[tuple[int, int]] = (),
-    deadline: float | None = None,
     configurations: int | None = None,
 ) -> InterleavingResult:
     """Search for a sequential order. Failed operations are excluded, and indeterminate ones are optional.
 
-    `links` are known precedences, as pairs of operation indexes. `deadline` is a `monotonic` time.
+    `links` are known precedences, as pairs of operation indexes.
     """
     search = _Search(model, [operation for operation in operations if operation.outcome != "fail"], links)
     limit = MAX_STORED_INTEGERS // (len(search.start) + 1)
     if configurations is not None:
         limit = min(limit, configurations)
     try:
-        return search.run(deadline, limit)
+        return search.run(limit)
     except TooManyStatesError:
         return InterleavingResult(reason=f"the model has more than {MAX_STATES} states")
 
@@ -93,7 +95,7 @@ class _Search:
         self.object = [objects.setdefault(model.partition(each), len(objects)) for each in self.operations]
         # The table numbers states, and gives equivalent operations one code. An illegal step leads to NOWHERE.
         self.table = Table(model, MAX_STATES)
-        self.code = [self.table.code(operation) for operation in self.operations]
+        self.code = [self.table.code(operation) for operation in in_time(self.operations)]
         self.priority = [(operation.call, -number) for number, operation in enumerate(self.operations)]
         self.pure = [model.is_read(operation) for operation in self.operations]
         self.start = (*starts, *[self.table.state((model.initial,))] * len(objects))
@@ -102,20 +104,21 @@ class _Search:
         self.predecessors: dict[int, list[int]] = {}
         # A fork orders an indeterminate operation, in its own lane, after the previous `ok` one of its process.
         forks = [(operations[before].index, operations[after].index) for before, after in process_order.forks]
-        for before, after in (*links, *forks):
+        for before, after in in_time((*links, *forks)):
             if before in number_of and after in number_of:
                 self.predecessors.setdefault(number_of[after], []).append(number_of[before])
         # A cache from (state, operation code) to the next state.
         self.steps: dict[tuple[int, int], int] = {}
         self.lookahead = None if model.access is None else _Lookahead(self, model.access)
 
-    def run(self, deadline: float | None, limit: int) -> InterleavingResult:
+    def run(self, limit: int) -> InterleavingResult:
         seen: set[tuple[int, ...]] = set()
         stack: list[Iterator[tuple[tuple[int, ...], _Order]]] = [iter([(self.start, None)])]
         while stack:
             if (chosen := next(stack[-1], None)) is None:
                 stack.pop()
                 continue
+            count_steps(len(self.start))
             configuration, order = self.apply_forced(*chosen)
             if configuration in seen:
                 continue
@@ -124,8 +127,6 @@ class _Search:
                 return InterleavingResult(self.indexes(order))
             if len(seen) >= limit:
                 return InterleavingResult(reason=f"no order was found within {limit:,} states")
-            if deadline is not None and monotonic() > deadline:
-                return InterleavingResult(reason="the time limit was reached")
             seen.add(configuration)
             stack.append(self.choices(configuration, order))
         return InterleavingResult()
@@ -142,6 +143,7 @@ class _Search:
                 now[process] += 1
                 order = number, order
                 waiting = list(range(self.processes))
+                count_steps(len(waiting))
         return tuple(now), order
 
     def is_forced(self, now: Sequence[int], number: int) -> bool:
@@ -168,6 +170,7 @@ class _Search:
         """Return the state of the operation's object after it, or NOWHERE if it is illegal."""
         state, code = now[self.processes + self.object[number]], self.code[number]
         if (state, code) not in self.steps:
+            count_steps(MODEL_STEP_COST)
             self.steps[state, code] = self.table.step(state, code)
         return self.steps[state, code]
 
@@ -205,7 +208,7 @@ class _Lookahead:
         self.differs: set[int] = set()
         """The objects that some operation requires to differ from a value."""
         assert search.table.model.access is not None
-        for number, operation in enumerate(search.operations):
+        for number, operation in enumerate(in_time(search.operations)):
             effect = access(operation)
             object_id, process = search.object[number], search.process[number]
             if effect.reads is not ANY:

@@ -13,6 +13,8 @@ from collections.abc import Sequence
 
 from splitbrain.histories.operation import Operation
 
+from ..time_limit import in_time
+
 
 class ProcessOrder:
     """The process order of operations that did not fail. They are in call order, and identified by list position.
@@ -33,7 +35,7 @@ class ProcessOrder:
         last_index = {operation.process: operation.index for operation in operations}
         lane_numbers: dict[tuple[int, int | None], int] = {}
         last_ok_position: dict[int, int] = {}
-        for position, operation in enumerate(operations):
+        for position, operation in enumerate(in_time(operations)):
             process = operation.process
             has_own_lane = operation.outcome == "info" and operation.index != last_index[process]
             lane = lane_numbers.setdefault((process, operation.index if has_own_lane else None), len(self.lanes))

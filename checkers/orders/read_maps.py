@@ -17,6 +17,7 @@ from typing import TypeAlias
 from splitbrain.histories.operation import Operation
 
 from ..models.model import ANY, Access
+from ..time_limit import in_time
 from .versions import Versions
 
 ReadMap: TypeAlias = Mapping[int, Operation | None]
@@ -27,7 +28,7 @@ class ReadMaps:
     """The read maps of some registers. A compare-and-set is a read too, whether it succeeded or not."""
 
     def __init__(self, registers: Sequence[Versions]) -> None:
-        self._registers = [_Register(register) for register in registers]
+        self._registers = [_Register(register) for register in in_time(registers)]
         self._register_of = {operation.index: each for each in self._registers for operation in each.operations}
 
     def __len__(self) -> int:
@@ -74,7 +75,7 @@ class _Register:
         seen: set[int] = set()
         read_versions: dict[int, Hashable] = {}
         open_reads = []
-        for operation in happened:  # The loop appends observed writes with unknown outcomes.
+        for operation in in_time(happened):  # The loop appends observed writes with unknown outcomes.
             access = self._access[operation.index]
             if access.reads is ANY and access.differs is ANY:
                 continue
@@ -97,7 +98,7 @@ class _Register:
         access: dict[int, Access] = {}
         writers: dict[Hashable, Operation | None] = {_version(None): None}
         readers: dict[Hashable, list[Operation]] = {}
-        for each in happened:
+        for each in in_time(happened):
             is_write = self._access[each.index].writes is not ANY
             access[each.index] = Access(read_versions.get(each.index, ANY), _version(each) if is_write else ANY)
             if is_write:

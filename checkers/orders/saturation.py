@@ -22,9 +22,9 @@ from typing import Final, Literal
 from msgspec import Struct
 
 from splitbrain.histories.operation import Operation
-from splitbrain.support.real_time import monotonic
 
 from ..models.model import ANY
+from ..time_limit import in_time
 from .graphs import components, shortest_path
 from .process_order import ProcessOrder
 from .versions import Versions
@@ -59,7 +59,7 @@ class Saturation(Struct, frozen=True):
         writes: Pairs of writes to one key. With process order, they imply all known precedences between its writes.
         cycle: If not empty, there is no sequential order.
         involved: The operations that imply the cycle, including its own. They have no sequential order either.
-        complete: False if the time or memory limit was reached.
+        complete: False if the vector clocks would be too large.
     """
 
     links: Sequence[tuple[int, int]] = ()
@@ -69,11 +69,8 @@ class Saturation(Struct, frozen=True):
     complete: bool = True
 
 
-def saturate(registers: Sequence[Versions], deadline: float | None = None, cells: int = MAX_CLOCK_CELLS) -> Saturation:
-    """Apply the rules until they reach a fixed point or a cycle.
-
-    `deadline` is a `monotonic` time in seconds, and `cells` limits the size of the vector clocks.
-    """
+def saturate(registers: Sequence[Versions], cells: int = MAX_CLOCK_CELLS) -> Saturation:
+    """Apply the rules until they reach a fixed point or a cycle. `cells` limits the size of the vector clocks."""
     processes = {operation.process for register in registers for operation in register.operations}
     if sum(len(register.operations) for register in registers) * len(processes) > cells:
         return Saturation(complete=False)
@@ -81,17 +78,11 @@ def saturate(registers: Sequence[Versions], deadline: float | None = None, cells
     # Check again, because indeterminate operations can add clock entries. The initial write is not counted.
     if (len(relation.operations) - 1) * (len(relation.sequences) - 1) > cells:
         return Saturation(complete=False)
-    complete = True
-    while complete:
-        order = relation.topological_order()
-        if order is None:
-            cycle = relation.cycle()
-            return Saturation(cycle=relation.to_links(cycle), involved=relation.involved(cycle))
-        if deadline is not None and monotonic() > deadline:
-            complete = False
-        elif not relation.extend(order):
-            break
-    return Saturation(relation.links(), relation.writes() if complete else (), complete=complete)
+    while (order := relation.topological_order()) is not None:
+        if not relation.extend(order):
+            return Saturation(relation.links(), relation.writes())
+    cycle = relation.cycle()
+    return Saturation(cycle=relation.to_links(cycle), involved=relation.involved(cycle))
 
 
 class _Register(Struct):
@@ -158,7 +149,7 @@ class _Relation:
             self.after[0][sequence[0]] = "process"
         for before, after in process_order.forks:
             self.after[before + 1][after + 1] = "process"
-        for operation, index in happened:
+        for operation, index in in_time(happened):
             self._add(registers[index], index, number_of, operation)
 
     def _add(self, versions: Versions, register_index: int, number_of: dict[int, int], operation: Operation) -> None:
@@ -186,11 +177,11 @@ class _Relation:
     def topological_order(self) -> list[int] | None:
         """Return the operation numbers in topological order, or None if there is a cycle."""
         in_degree = [0] * len(self.operations)
-        for number in range(len(in_degree)):
+        for number in in_time(range(len(in_degree))):
             for following in self.successors(number):
                 in_degree[following] += 1
         order = [number for number, count in enumerate(in_degree) if not count]
-        for number in order:
+        for number in in_time(order):
             for following in self.successors(number):
                 in_degree[following] -= 1
                 if not in_degree[following]:
@@ -202,7 +193,7 @@ class _Relation:
         self._set_clocks(order)
         new = [*self._found_later(), *self._overwritten_later()]
         self.rounds += 1
-        for before, after, why, via in new:
+        for before, after, why, via in in_time(new):
             if after not in self.after[before]:
                 self.after[before][after] = why
                 self.round[before, after] = self.rounds
@@ -211,13 +202,13 @@ class _Relation:
 
     def _found_later(self) -> Iterator[tuple[int, int, Reason, int]]:
         """Yield the rule's new edges as (before, after, rule, third operation), as does `_overwritten_later`."""
-        for read, source, register in self.reads:
+        for read, source, register in in_time(self.reads):
             for write in self._written_before(read, register):
                 if write not in (source, read) and not self._precedes(write, source):
                     yield write, source, "found-later", read
 
     def _overwritten_later(self) -> Iterator[tuple[int, int, Reason, int]]:
-        for write, register in self.written:
+        for write, register in in_time(self.written):
             for overwritten in self._written_before(write, register):
                 for read in self.readers.get((overwritten, id(register)), {}).values():
                     if read != write and not self._precedes(read, write):
@@ -225,7 +216,7 @@ class _Relation:
 
     def _set_clocks(self, order: Sequence[int]) -> None:
         self.clocks = [[0] * len(self.sequences) for _ in order]
-        for number in order:
+        for number in in_time(order):
             clock = self.clocks[number]
             clock[self.process[number]] = self.position[number] + 1
             for following in self.successors(number):
@@ -245,7 +236,7 @@ class _Relation:
     def links(self) -> list[tuple[int, int]]:
         return [
             (before.index, after.index)
-            for number, before in enumerate(self.operations)
+            for number, before in enumerate(in_time(self.operations))
             if before is not None
             for after in map(self.operations.__getitem__, self.after[number])
             if after is not None
@@ -254,7 +245,7 @@ class _Relation:
     def writes(self) -> list[tuple[int, int]]:
         """Return (earlier, later) operation indexes of writes to one key, for `Saturation.writes`."""
         pairs = []
-        for number, register in self.written:
+        for number, register in in_time(self.written):
             after = self.operations[number]
             for earlier in self._written_before(number, register):
                 before = self.operations[earlier]
@@ -274,7 +265,7 @@ class _Relation:
         return min(paths, key=len)
 
     def _within(self, inside: frozenset[int]) -> Callable[[int], Iterator[int]]:
-        return lambda number: (each for each in self.successors(number) if each in inside)
+        return lambda number: (each for each in in_time(self.successors(number)) if each in inside)
 
     def to_links(self, cycle: Sequence[int]) -> tuple[Link, ...]:
         """Convert the cycle to links, merging consecutive process order edges."""
@@ -327,7 +318,9 @@ class _Relation:
         return tuple(each for each in map(self.operations.__getitem__, sorted(numbers)) if each is not None)
 
     def _known_before(self, limit: int) -> Callable[[int], Iterator[int]]:
-        return lambda number: (each for each in self.successors(number) if self.round.get((number, each), 0) < limit)
+        return lambda number: (
+            each for each in in_time(self.successors(number)) if self.round.get((number, each), 0) < limit
+        )
 
     def _reader(self, number: int) -> int:
         """Return a witness that the operation took effect: itself if it was acknowledged, otherwise a reader."""

@@ -21,6 +21,7 @@ from splitbrain.histories.operation import Operation, Value
 
 from ..models.model import ANY, Model, State
 from ..models.values import canonical
+from ..time_limit import in_time
 from .process_order import ProcessOrder
 from .version_graph import ALL_GUARANTEES, ALWAYS, KNOWN, REAL_TIME, VersionGraph
 from .versions import Versions
@@ -39,7 +40,7 @@ def is_sequential(model: Model, operations: Iterable[Operation], order: Sequence
     ranks = {index: rank for rank, index in enumerate(by_index)}  # The parts of a drain have indexes out of call order.
     last_rank: dict[int, int] = {}
     states: dict[Value, tuple[State, ...]] = {}
-    for index in order:
+    for index in in_time(order):
         operation = by_index[index]
         if ranks[index] > last_rank.get(operation.process, -1):
             last_rank[operation.process] = ranks[index]
@@ -67,7 +68,7 @@ def guess(
         for version, writer in enumerate(register.writers.values())
         if writer is not None
     }
-    for before, after in known:
+    for before, after in in_time(known):
         if before in node_of and after in node_of:
             graph, version = node_of[before]
             graph.edges[version].append((node_of[after][1], KNOWN, None))
@@ -87,7 +88,7 @@ def _order_of_writes(register: Versions, graph: VersionGraph) -> list[Operation]
         return None
 
     # Sort the versions, with real time if possible, and otherwise without it.
-    zone_starts = [_begin_of_zone(register, value) for value in register.writers]
+    zone_starts = [_begin_of_zone(register, value) for value in in_time(register.writers)]
     order = graph.sorted(ALWAYS | ALL_GUARANTEES | KNOWN | REAL_TIME, zone_starts)
     if order is None:
         order = graph.sorted(ALWAYS | ALL_GUARANTEES | KNOWN, zone_starts)
@@ -158,7 +159,7 @@ class _Object:
         """The lanes (process_order.py) that are blocked on this register."""
         self.remaining_reads = dict.fromkeys(register.writers, 0)
         """For each value, the number of operations that must still read it before it is overwritten."""
-        for operation in self.operations:
+        for operation in in_time(self.operations):
             if self.access[operation.index].reads in self.remaining_reads:
                 self.remaining_reads[self.access[operation.index].reads] += 1
 
@@ -204,8 +205,7 @@ def _run(objects: Sequence[_Object]) -> tuple[int, ...] | None:
     while runnable_lanes:
         lane = runnable_lanes.pop()
         positions = process_order.lanes[lane]
-        while progress[lane] < len(positions):
-            position = positions[progress[lane]]
+        for position in in_time(map(positions.__getitem__, range(progress[lane], len(positions)))):
             operation, register = entries[position]
             if not register.is_ready(operation):
                 register.waiting.append(lane)

@@ -15,6 +15,7 @@ from msgspec import Struct
 
 from splitbrain.histories.operation import Operation
 
+from ..time_limit import in_time
 from .graphs import components, topological_order
 from .versions import Versions
 
@@ -75,13 +76,14 @@ class VersionGraph(Struct, dict=True):
         edges = self.edges
         if nodes is None:
             successors = {
-                node: [target for target, label, _ in edges[node] if label & mask] for node in range(len(edges))
+                node: [target for target, label, _ in edges[node] if label & mask]
+                for node in in_time(range(len(edges)))
             }
         else:
             inside = frozenset(nodes)
             successors = {
                 node: [target for target, label, _ in edges[node] if label & mask and target in inside]
-                for node in inside
+                for node in in_time(inside)
             }
 
         # Repeatedly remove the nodes without predecessors (Kahn's algorithm), which cannot be on a cycle.
@@ -90,7 +92,7 @@ class VersionGraph(Struct, dict=True):
             for target in targets:
                 in_degree[target] += 1
         removable = [node for node, count in in_degree.items() if not count]
-        for node in removable:
+        for node in in_time(removable):
             for target in successors.pop(node):
                 in_degree[target] -= 1
                 if not in_degree[target]:
@@ -111,7 +113,7 @@ class VersionGraph(Struct, dict=True):
 
     def sorted(self, mask: int, ranks: Sequence[float]) -> list[int] | None:
         """Sort the versions topologically under `mask`, preferring lower ranks. Return None if a cycle prevents it."""
-        after = [[target for target, label, _ in edges if label & mask] for edges in self.edges]
+        after = [[target for target, label, _ in edges if label & mask] for edges in in_time(self.edges)]
         # Joints get the lowest rank, so that they never delay a version.
         ranks = [*ranks, *[-inf] * (len(after) - self.versions)]
         order = [node for node in topological_order(after, ranks) if node < self.versions]
@@ -122,11 +124,11 @@ def version_graph(register: Versions) -> VersionGraph:
     """Build the constraints of all four guarantees and real time on a register's versions."""
     version_of = {value: version for version, value in enumerate(register.writers)}
     graph = VersionGraph(len(version_of))
-    read = {each.index: version_of.get(register.value_read(each)) for each in register.operations}
+    read = {each.index: version_of.get(register.value_read(each)) for each in in_time(register.operations)}
     written = {each.index: version_of.get(register.value_written(each)) for each in register.operations}
     initial = version_of.get(register.initial)
     processes: dict[int, list[Operation]] = {}
-    for operation in register.operations:
+    for operation in in_time(register.operations):
         processes.setdefault(operation.process, []).append(operation)
         older, newer = read[operation.index], written[operation.index]
         if newer is not None and older is not None and newer != older:
@@ -162,7 +164,7 @@ def _add_session_edges(
     previous_joint: int | None = None
     joint: int | None = None
     last_version: int | None = None
-    for operation in session:
+    for operation in in_time(session):
         older, newer = sources[operation.index], targets[operation.index]
         # Skip the newest joint if it would give a path from the last version to itself.
         origin = previous_joint if newer == last_version else joint
@@ -181,7 +183,7 @@ def _add_real_time_edges(
     events = [(operation.call, False, operation) for operation in writers]
     events += [(operation.return_, True, operation) for operation in writers if operation.return_ is not None]
     joint: int | None = None
-    for _, returned, operation in sorted(events, key=itemgetter(0)):
+    for _, returned, operation in in_time(sorted(events, key=itemgetter(0))):
         version = written[operation.index]
         assert version is not None
         if returned:

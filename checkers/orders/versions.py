@@ -15,6 +15,7 @@ from splitbrain.histories.operation import Operation, Value
 
 from ..models.model import ANY, Access, Model
 from ..models.values import canonical
+from ..time_limit import in_time
 
 
 class Versions(Struct, frozen=True):
@@ -63,7 +64,7 @@ def versions(model: Model, history: History) -> tuple[Versions, ...]:
     if model.access is None:
         raise UsageError(f"the model {model.name} is not a register: this guarantee applies only to registers")
     registers: dict[Value, list[Operation]] = {}
-    for operation in history.operations:
+    for operation in in_time(history.operations):
         if operation.f not in model.functions:
             known = ", ".join(sorted(model.functions))
             raise HistoryError(
@@ -77,7 +78,7 @@ def versions(model: Model, history: History) -> tuple[Versions, ...]:
 def _versions(model: Model, key: Value, operations: Sequence[Operation]) -> Versions:
     assert model.access is not None
     initial = canonical(model.initial)
-    access = {operation.index: model.access(operation) for operation in operations}
+    access = {operation.index: model.access(operation) for operation in in_time(operations)}
     written: dict[Hashable, list[Operation | None]] = {initial: [None]}
     for operation in operations:
         if access[operation.index].writes is not ANY:
@@ -86,7 +87,7 @@ def _versions(model: Model, key: Value, operations: Sequence[Operation]) -> Vers
     readers: dict[Hashable, list[Operation]] = {}
     unwritten: list[Operation] = []
     ambiguous: list[Operation] = []
-    for operation in operations:
+    for operation in in_time(operations):
         value = access[operation.index].reads
         if operation.outcome != "ok" or value is ANY:
             continue

@@ -13,6 +13,7 @@ from splitbrain.histories.operation import Operation, Value
 from ..findings import ValueAnomaly
 from ..models.values import format_model_value
 from ..signatures import Signature
+from ..time_limit import in_time, while_time_lasts
 
 Log: TypeAlias = list[tuple[Value, Operation]]
 """The values that one process received, each with its watch."""
@@ -53,7 +54,7 @@ def check(operations: Sequence[Operation]) -> tuple[list[ValueAnomaly], int, str
 
     acknowledged = sorted((write for write in possible if write.outcome == "ok"), key=lambda write: write.return_ or 0)
     for log in logs.values():
-        anomalies += _check_against_writes(log, writes, acknowledged)
+        anomalies += while_time_lasts(_check_against_writes(log, writes, acknowledged))
     if not anomalies:
         longest = max(logs.values(), key=len, default=[])
         anomalies = [anomaly for log in logs.values() for anomaly in _check_prefix(log, longest)]
@@ -98,7 +99,7 @@ def _check_against_writes(
     seen: set[Value] = set()
     received = dict(log)
     due = 0  # The number of acknowledged writes that must have arrived by now.
-    for value, watch in log:
+    for value, watch in in_time(log):
         write = writes.get(value)
         who = client_name(watch)
         if write is None or watch.precedes(write):

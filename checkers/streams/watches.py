@@ -13,10 +13,12 @@ For example, puts return the revisions 3, 5 and 8. A watch from 3 may deliver ju
 """
 
 from bisect import bisect_left, bisect_right
+from collections import defaultdict, deque
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
-from itertools import pairwise
-from typing import Any, Final, NamedTuple
+from itertools import accumulate, chain, pairwise
+from operator import attrgetter
+from typing import Any, Final, NamedTuple, cast
 
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
@@ -27,7 +29,8 @@ from ..findings import ValueAnomaly, verdict
 from ..models.values import format_model_value
 from ..signatures import INTEGER, INTEGER_OR_NIL, Shape, Signature, Signatures
 from ..ties import allows_for_ties
-from ..unread_writes import unread_writes
+from ..time_limit import in_time, time_limited, while_time_lasts
+from ..unread_writes import last_reads, unread_writes
 from ..verdict import Verdict
 from . import jepsen_watches
 
@@ -63,6 +66,7 @@ class _Watches:
     def signatures(self, history: History) -> Signatures:
         return jepsen_watches.SIGNATURES if jepsen_watches.is_jepsen_format(history.operations) else SIGNATURES
 
+    @time_limited
     @allows_for_ties
     def check(self, history: History, budget: Budget) -> Verdict:
         is_jepsen = jepsen_watches.is_jepsen_format(history.operations)
@@ -100,11 +104,8 @@ def _check_streams(operations: Sequence[Operation]) -> tuple[list[ValueAnomaly],
         return [], 0, "a value was put twice under one key, so changes cannot be told apart: write unique values"
     reads = [each for each in operations if each.f in READS and each.outcome == "ok"]
     log = _ChangeLog(operations, reads)
-    anomalies = [
-        *log.conflicts,
-        *log.real_time_violations(),
-        *(finding for read in reads for finding in log.check_read(read)),
-    ]
+    of_reads = (finding for read in in_time(reads) for finding in log.check_read(read))
+    anomalies = [*log.conflicts, *while_time_lasts(chain(log.real_time_violations(), of_reads))]
     # Only each client's last drain counts.
     drains = {jepsen_watches.client_name(each): each.outcome for each in operations if each.f == "drain"}
     unknown = next((f"{who} could not read its stream to the end" for who, last in drains.items() if last != "ok"), "")
@@ -119,6 +120,7 @@ def _changes_ahead_of_streams(history: History) -> Iterator[tuple[list[Operation
         if operation.f in READS:
             reads.setdefault(operation.key, []).append(operation)
     positions = {key: max(map(_next_revision, each)) for key, each in reads.items()}
+    reads = {key: last_reads(each) for key, each in reads.items()}
 
     for key, operations in history.by_key().items():
         streams = reads.keys() & {key, None}
@@ -146,8 +148,12 @@ class _ChangeLog:
     def __init__(self, operations: Sequence[Operation], reads: Sequence[Operation]) -> None:
         possible = [each for each in operations if each.outcome != "fail"]
         self._puts = {(each.key, each.input): each for each in possible if each.f == "put"}
-        self._compactions = [each for each in possible if each.f == "compact"]
-        self._unacknowledged_deletes = [each for each in possible if each.f == "delete" and each.outcome == "info"]
+        self._compactions = [each for each in possible if each.f == "compact" and isinstance(each.input, int)]
+        self._compacted_to = [*accumulate((cast(int, each.input) for each in self._compactions), max)]
+        self._unacknowledged_deletes: defaultdict[Value, deque[Operation]] = defaultdict(deque)
+        for each in possible:
+            if each.f == "delete" and each.outcome == "info":
+                self._unacknowledged_deletes[each.key].append(each)
         self._writers: dict[Change, Operation] = {}
         self._by_revision: dict[int, tuple[Change, Operation]] = {}
         self._seen: set[Change] = set()
@@ -155,14 +161,17 @@ class _ChangeLog:
         self.conflicts: list[ValueAnomaly] = []
 
         # Add the acknowledged changes, and then the changes that only a stream showed.
-        for each in possible:
+        for each in in_time(possible):
             if each.f in ("put", "delete") and isinstance(each.output, int):
                 self._add(Change(each.output, each.key, each.input if each.f == "put" else None), each, each)
         for read in sorted(reads, key=lambda read: read.return_ or 0):
-            for change in _changes(read):
+            for change in in_time(_changes(read)):
                 if change not in self._seen:
                     self._add(change, read, self._match_writer(change))
         self._revisions = sorted(self._by_revision)
+        self._revisions_by_key: dict[Value, list[int]] = {}
+        for revision in self._revisions:
+            self._revisions_by_key.setdefault(self._by_revision[revision][0].key, []).append(revision)
 
     def check_read(self, read: Operation) -> Iterator[ValueAnomaly]:
         """Yield the anomalies in one read's response."""
@@ -177,13 +186,12 @@ class _ChangeLog:
 
     def _false_compactions(self, read: Operation, start: int, reported: int) -> Iterator[ValueAnomaly]:
         """Check a response that says that all revisions before `reported` were compacted."""
-        compacted_to = (compaction.input for compaction in self._compactions if not read.precedes(compaction))
-        first_retained = max((revision for revision in compacted_to if isinstance(revision, int)), default=start)
-        retained = self._revisions[
-            bisect_right(self._revisions, first_retained) : bisect_left(self._revisions, reported)
-        ]
+        begun = bisect_right(self._compactions, read.return_ or 0, key=attrgetter("call"))
+        first_retained = self._compacted_to[begun - 1] if begun else start
+        position = bisect_right(self._revisions, first_retained)
+        retained = [revision for revision in self._revisions[position : position + 1] if revision < reported]
         # The response is false if no compaction discarded `start`, or if it also covers a known later revision.
-        falsely_compacted = [start] if first_retained <= start else retained[:1]
+        falsely_compacted = [start] if first_retained <= start else retained
         for revision in falsely_compacted:
             sentence = f"{jepsen_watches.client_name(read)} was told that revision {revision} was compacted"
             yield ValueAnomaly("false compaction", sentence, (read,))
@@ -191,7 +199,7 @@ class _ChangeLog:
     def _unexpected_changes(self, read: Operation, start: int, changes: Sequence[Change]) -> Iterator[ValueAnomaly]:
         who = jepsen_watches.client_name(read)
         # The placeholder makes a first revision below `start` count as out of order.
-        for before, change in pairwise((Change(start - 1, None, None), *changes)):
+        for before, change in in_time(pairwise((Change(start - 1, None, None), *changes))):
             writer = self._writers.get(change)
             if writer is None or read.precedes(writer):
                 yield ValueAnomaly("invented change", f"{who} was told that {change}, which no client did", (read,))
@@ -206,19 +214,20 @@ class _ChangeLog:
         """Find gaps before the last delivered change or, at the end of a stream, any known change left."""
         delivered = {change.revision for change in changes}
         is_end = read.f == "drain" and not changes
-        stop = None if is_end else bisect_right(self._revisions, max(delivered, default=start - 1))
-        for revision in self._revisions[bisect_left(self._revisions, start) : stop]:
+        watched = self._revisions if read.key is None else self._revisions_by_key.get(read.key, [])
+        stop = None if is_end else bisect_right(watched, max(delivered, default=start - 1))
+        for revision in in_time(watched[bisect_left(watched, start) : stop]):
             change, witness = self._by_revision[revision]
             # At the end of a stream, only changes that were acknowledged or delivered before the drain began are due.
             is_due = not is_end or witness.precedes(read)
-            if is_due and revision not in delivered and read.key in (None, change.key):
+            if is_due and revision not in delivered:
                 sentence = f"{jepsen_watches.client_name(read)} was never told that {change}"
                 yield ValueAnomaly("missed change", sentence, (witness, read))
 
     def real_time_violations(self) -> Iterator[ValueAnomaly]:
         """Find changes that were acknowledged before a change with a lower revision was requested."""
         latest: tuple[Change, Operation] | None = None  # The lower revision whose writer was called last.
-        for change, writer in sorted(self._writers.items(), key=lambda item: item[0].revision):
+        for change, writer in in_time(sorted(self._writers.items(), key=lambda item: item[0].revision)):
             if latest is not None and writer.precedes(latest[1]):
                 yield ValueAnomaly("revision went back", f"{change}, and later {latest[0]}", (writer, latest[1]))
             certain = change.value is not None or writer.outcome == "ok"  # Otherwise the delete was only guessed.
@@ -229,8 +238,8 @@ class _ChangeLog:
         """Return the write behind a change with an unacknowledged revision, if any. A delete matches only once."""
         if change.value is not None:
             return self._puts.get((change.key, change.value))
-        index = next((index for index, each in enumerate(self._unacknowledged_deletes) if each.key == change.key), None)
-        return None if index is None else self._unacknowledged_deletes.pop(index)
+        deletes = self._unacknowledged_deletes[change.key]
+        return deletes.popleft() if deletes else None
 
     def _add(self, change: Change, witness: Operation, writer: Operation | None) -> None:
         """Record a change and its conflicts. `witness` showed it, and `writer` made it (None if no client did)."""

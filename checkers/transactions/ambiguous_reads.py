@@ -19,6 +19,7 @@ from splitbrain.histories.transactions.columns import Transactions
 from splitbrain.histories.transactions.open_reads import INITIAL, AmbiguousRead
 
 from ..models.values import canonical
+from ..time_limit import count_steps, in_time
 from .anomalies import Anomaly, flattened
 
 MAX_CASES: Final = 500
@@ -80,6 +81,7 @@ class Cases:
                 else (1, transactions.return_[writer])
             )
 
+        count_steps(len(read.writers))
         return sorted(read.writers.keys() - {t}, key=distance)
 
     def _resolved(self, chosen: Mapping[tuple[int, AmbiguousRead], int]) -> Transactions:
@@ -100,7 +102,7 @@ class Cases:
 
         # `place` has the version of each step, counted from 1. Version 0 is the initial state.
         step_versions = array("i", transactions.place)
-        for t, step, read in transactions.open:
+        for t, step, read in in_time(transactions.open):
             step_versions[step] = (
                 0 if chosen[t, read] == INITIAL else versions_of(transactions.key[step])[canonical(value(t, read))]
             )

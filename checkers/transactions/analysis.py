@@ -25,6 +25,7 @@ from splitbrain.histories.transactions.open_reads import INITIAL
 from splitbrain.histories.transactions.problems import WEAKEST_FORBIDDING_LEVEL, Problem
 
 from ..orders.graphs import shortest_path
+from ..time_limit import TooLongError
 from .dependencies import Dependencies, Edges
 from .kernel import chronological, dependencies, missed, overtaking, schedule, short_cycle
 from .levels import (
@@ -39,7 +40,6 @@ from .levels import (
     stronger,
     weaker,
 )
-from .limits import TooLongError
 from .precedence import Graph
 from .violation import Violation
 
@@ -236,11 +236,17 @@ class IsolationAnalysis:
 
         return Registers(self.transactions, self.edges)
 
+    def _base_holds(self, level: str) -> bool:
+        """Decide a level on which another one builds. Raise TooLongError if it stays undecided."""
+        self._decide(level)
+        if level not in self.holds:
+            raise TooLongError
+        return self.holds[level]
+
     def _decide_monotonic(self) -> None:
         from .monotonic_view import vanished
 
-        self._decide("read-committed")
-        if not self.holds["read-committed"]:
+        if not self._base_holds("read-committed"):
             self._record_violated("read-committed")
         elif anomaly := vanished(self.transactions, self.graph("read-committed")):
             self.anomalies[MONOTONIC] = anomaly
@@ -251,8 +257,7 @@ class IsolationAnalysis:
     def _decide_visibility(self, level: str) -> None:
         """Decide whether each transaction sees all writes of the transactions that it sees."""
         base_level = "read-committed" if level == "read-atomic" else "strong-session-read-committed"
-        self._decide(base_level)
-        if not self.holds[base_level]:
+        if not self._base_holds(base_level):
             self._record_violated(base_level)
             return
         transactions, edges = self.transactions, self.edges
@@ -262,7 +267,7 @@ class IsolationAnalysis:
             from .registers import implied_writes
 
             # A reader that sees writer A but returns B's value implies A → B. `closed` makes seeing transitive.
-            implied = implied_writes(self.registers, order, edges.reads, previous, self.spent, closed=level == "causal")
+            implied = implied_writes(self.registers, order, edges.reads, previous, closed=level == "causal")
             graph = self.graph(base_level)
             graph = replace(graph, before=(*graph.before, Edges.of(implied)))
             if schedule(graph) is None:

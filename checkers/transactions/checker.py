@@ -5,7 +5,8 @@ that was written twice. `expanded` says that deletes and scans were rewritten as
 indeterminate transactions with known reads.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
@@ -21,6 +22,7 @@ from ..consistency.clients import SPLIT_SESSIONS_REASON, missing_clients_reason,
 from ..linearizability.remaining_budget import Deadline
 from ..models.transaction_responses import unrequested_step
 from ..signatures import Signature, Signatures
+from ..time_limit import TooLongError, in_time, time_limit
 from ..verdict import Validity, Verdict
 from .levels import (
     ITEM_LEVELS,
@@ -34,7 +36,6 @@ from .levels import (
     weaker,
     without_time,
 )
-from .limits import TooLongError
 from .steps import operations_at, signatures_in, transactions_of, with_open_reads
 from .verdict import IsolationVerdict, LevelVerdict, judge
 
@@ -83,7 +84,8 @@ class Isolation:
         checkable = self if has_times else replace(self, level=without_time(self.level))
         clock = Deadline(budget)
         try:
-            result, verdict = checkable._with_unknown_outcomes(history, clock)
+            with time_limit(clock.spent):
+                result, verdict = checkable._with_unknown_outcomes(history, clock)
         except TooLongError:
             yield _unknown(self.level, _TIMEOUT_REASON)
             return
@@ -120,12 +122,12 @@ class Isolation:
             return {}
         if reason := missing_clients_reason(history):
             return {level: LevelVerdict(level, Validity.UNKNOWN, reason) for level in doubtful}
-        joined = rejoin_sessions(history)
-        if joined is None:
-            return {}
-
         try:
-            result, joined_verdict = self._with_unknown_outcomes(joined, clock)
+            with time_limit(clock.spent):
+                joined = rejoin_sessions(history)
+                if joined is None:
+                    return {}
+                result, joined_verdict = self._with_unknown_outcomes(joined, clock)
         except TooLongError:
             return {level: LevelVerdict(level, Validity.UNKNOWN, _TIMEOUT_REASON) for level in doubtful}
         return {
@@ -136,18 +138,18 @@ class Isolation:
     def _with_unknown_outcomes(self, history: History, clock: Deadline) -> tuple[IsolationVerdict, Verdict]:
         """Check the history, counting either all or none of the reads and writes of each indeterminate transaction."""
         with without_collector():
-            transactions = transactions_of(history, clock.spent)
+            transactions = transactions_of(history)
         if not transactions.unsure or self.level == UNCOMMITTED:
             return self._decide(history, transactions, clock)
         from .unknown_outcomes import cases, with_seen_commits
 
-        history, transactions = with_seen_commits(history, transactions, clock.spent)
+        history, transactions = with_seen_commits(history, transactions)
         result, verdict = self._decide(history, transactions, clock)
         if verdict.validity is not Validity.VALID:
             return result, verdict
         # If the pass may rely on the write of an unsure transaction, it must also hold with definite outcomes.
         for case in cases(history, transactions):
-            case_result, case_verdict = self._decide(case, transactions_of(case, clock.spent), clock)
+            case_result, case_verdict = self._decide(case, transactions_of(case), clock)
             if case_verdict.validity is Validity.VALID:
                 return case_result, case_verdict
             verdict = _unknown(self.level, _UNKNOWN_OUTCOMES_REASON)
@@ -165,10 +167,20 @@ class Isolation:
             verdict = verdict_of(result, self.level)
         if verdict.validity is not Validity.UNKNOWN:
             return result, verdict
+        with suppress(TooLongError):
+            if decided := self._by_slower_methods(history, result, levels, clock):
+                return decided
+        if transactions.omitted and clock.spent():  # With more time, the slower methods might decide.
+            return result, verdict_of(result, self.level, limit_reason="the time ran out")
+        return result, verdict
 
+    def _by_slower_methods(
+        self, history: History, result: IsolationVerdict, levels: Sequence[str], clock: Deadline
+    ) -> tuple[IsolationVerdict, Verdict] | None:
+        transactions = result.transactions
         searched = None
         if OK in transactions.outcome and not result.anomalies and not clock.spent():
-            searched = _by_linearizability(history, result, self.level, clock.left())
+            searched = _by_linearizability(history, result, self.level, clock)
             if searched is not None and searched.validity is not Validity.UNKNOWN:
                 return result, searched
 
@@ -179,11 +191,7 @@ class Isolation:
             if opened.levels[self.level].validity is not Validity.UNKNOWN:
                 return opened, verdict_of(opened, self.level)
 
-        if searched is not None:
-            return result, searched
-        if transactions.omitted and clock.spent():  # With more time, the slower methods might decide.
-            return result, verdict_of(result, self.level, limit_reason="the time ran out")
-        return result, verdict
+        return None if searched is None else (result, searched)
 
 
 def isolation(level: str | None = None) -> Checker:
@@ -253,7 +261,7 @@ def _with_timed_levels(verdict: Verdict) -> Verdict:
     return replace(verdict, details={**verdict.details, "levels": {**levels, **timed}})
 
 
-def _by_linearizability(history: History, undecided: IsolationVerdict, level: str, budget: Budget) -> Verdict | None:
+def _by_linearizability(history: History, undecided: IsolationVerdict, level: str, clock: Deadline) -> Verdict | None:
     """Decide by a search through states, which needs no unique values but knows only strict serializability.
 
     Return None if the search does not apply, or says nothing about the level.
@@ -268,7 +276,7 @@ def _by_linearizability(history: History, undecided: IsolationVerdict, level: st
         return None
     unused_process = 1 + max(transactions.process)
     operations = []
-    for t, operation in enumerate(operations_at(history, transactions.rows)):
+    for t, operation in enumerate(in_time(operations_at(history, transactions.rows))):
         steps = tuple(step[:3] for step in transactions.steps_of(t))
         if isinstance(operation.input, tuple) and len(steps) < len(operation.input):
             return None
@@ -277,7 +285,8 @@ def _by_linearizability(history: History, undecided: IsolationVerdict, level: st
         operations.append(structs.replace(operation, process=process, f="txn", input=steps, output=output))
     model = multi_register()
     proven = without_time(STRICT) if history.labels.times == "none" else STRICT
-    result = linearizable(model).check(model.adapt(model, history.with_operations(operations)).history, budget)
+    adapted = model.adapt(model, history.with_operations(operations)).history
+    result = linearizable(model).check(adapted, clock.left())
     # The model ignores the versions that the database reported (`revisions`), which may contradict its order.
     if result.validity is Validity.VALID and not transactions.revisions:
         held = (name for name in LEVELS if name in (proven, *weaker(proven)))

@@ -14,7 +14,7 @@ operation's number for messages.
 """
 
 from collections import Counter, defaultdict
-from collections.abc import Callable, Hashable, Iterator, Sequence
+from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import replace
 from itertools import count
 from typing import Any, Final
@@ -31,7 +31,7 @@ from splitbrain.histories.transactions.predicates import Comparison, meets, pars
 from splitbrain.support.advice import spelled
 
 from ..models.values import canonical, format_model_value, same
-from .limits import until_spent
+from ..time_limit import count_steps, in_time
 from .scans import Scans, Unmatched
 
 _NO_ROW: Final = Impossible("row nobody wrote", "found a row of", "that no write explains")
@@ -56,13 +56,12 @@ class Expansion:
         outcomes: Sequence[int],
         rows: Sequence[int],
         initial: Value,
-        spent: Callable[[], bool],
         *,
         phantoms: bool,
     ) -> None:
         """Without `phantoms`, a scan reads only the rows that it returned, and `exists` need not repeat a read.
 
-        Raises OperationError, and TooLongError once `spent()`.
+        Raises OperationError, and TooLongError at the time limit.
         """
         self.initial = initial
         self.initial_of = values_by_key(initial)
@@ -71,7 +70,7 @@ class Expansion:
         self.omitted = ""
 
         # 1. Turn deletes and conditional writes into plain writes, and make every written value unique.
-        plain = [[*_unconditional(*each)] for each in zip(until_spent(steps, spent), outcomes, rows, strict=True)]
+        plain = [[*_unconditional(*each)] for each in zip(in_time(steps), outcomes, rows, strict=True)]
         self.lists = {step[1] for each in plain for step in each if step[0] == APPEND}
         self.repeated = self._repeated(plain)
         self.writes: dict[Value, list[tuple[int, Any]]] = defaultdict(list)
@@ -91,7 +90,7 @@ class Expansion:
         # 3. Turn scans and `exists` steps into reads, and match the reads with writes.
         scans = Scans(keys, phantoms=phantoms)
         self.steps = []
-        for t, own_steps in enumerate(until_spent(plain, spent)):
+        for t, own_steps in enumerate(plain):
             expanded: list[Any] = []
             for step in own_steps:
                 if step[0] == SCAN:
@@ -100,6 +99,7 @@ class Expansion:
                     expanded += self._existence(step[1], step[2], rows[t]) if outcomes[t] == OK else ()
                 else:
                     expanded.append(step)
+            count_steps(1 + len(expanded))
             self.steps.append(self._resolve_reads(t, expanded) if outcomes[t] == OK else expanded)
         self.omitted = scans.omitted or self.omitted
 
@@ -129,7 +129,7 @@ class Expansion:
         """Return the (key, value) pairs that occur more than once, counting the initial value and every delete."""
         written = Counter(
             (step[1], canonical(step[2]))
-            for steps, outcome in zip(plain, self.outcomes, strict=True)
+            for steps, outcome in zip(in_time(plain), self.outcomes, strict=True)
             for step in steps
             if step[0] in WRITES and (outcome != FAIL or step[2] is None)
         )
@@ -140,7 +140,7 @@ class Expansion:
     def _number_writes(self, plain: Sequence[list[Any]]) -> None:
         """Fill `writes`, and make repeated values and deletes unique by wrapping them in `Numbered`, in place."""
         numbers = count()
-        for t, steps in enumerate(plain):
+        for t, steps in enumerate(in_time(plain)):
             for at, step in enumerate(steps):
                 if step[0] in WRITES:
                     if (step[1], canonical(step[2])) in self.repeated:
@@ -239,7 +239,7 @@ class Expansion:
         read = self.open.get((key, canonical(observed)))
         if read is None:
             final_values = {INITIAL: self._initial_value(key)} | {
-                w: v for w, v in self.writes[key] if self.outcomes[w] != FAIL
+                w: v for w, v in in_time(self.writes[key]) if self.outcomes[w] != FAIL
             }
             writers = {writer: value for writer, value in final_values.items() if self._explains(value, observed)}
             read = AmbiguousRead(

@@ -23,6 +23,7 @@ from msgspec import Struct
 
 from splitbrain.histories.transactions.open_reads import INITIAL
 
+from ..time_limit import count_steps, in_time
 from .anomalies import REALTIME, RW, WW, Reason, last_written, reason_between
 from .precedence import Graph, successors
 from .registers import Registers, WriteOrder
@@ -90,14 +91,14 @@ class _Inference:
                 # Skip over auxiliary nodes, which belong to no transaction.
                 ends = certain[other] if graph.transaction(other) < 0 else (other,)
                 edges.update(dict.fromkeys(end for end in ends if end in self.after))
-        for a, b in permutations(tangle, 2):
+        for a, b in in_time(permutations(tangle, 2)):
             if (graph.call and transactions.precedes(a, b)) or (sessions and transactions.in_session(a, b)):
                 self.after[a + self.commit][b] = None
 
         # List the candidates for the rules.
         keys = sorted({k for t in tangle for k in registers.keys[t]})
         writers = {k: [t for t in registers.writers.get(k, ()) if t in self.after] for k in keys}
-        self.undecided_orders = dict.fromkeys((k, a, b) for k in keys for a, b in permutations(writers[k], 2))
+        self.undecided_orders = dict.fromkeys((k, a, b) for k in keys for a, b in in_time(permutations(writers[k], 2)))
         self.reads = [
             (k, reader, writer, rivals)
             for k in keys
@@ -113,6 +114,7 @@ class _Inference:
         parents: dict[int, int] = {}
         queue = [root]
         for node in queue:  # The loop extends the queue.
+            count_steps(len(self.after[node]))
             new = [other for other in self.after[node] if other not in parents]
             parents.update(dict.fromkeys(new, node))
             queue += new
@@ -120,13 +122,13 @@ class _Inference:
 
     def by_writers(self, trees: _Trees) -> Iterator[_Rule]:
         """Yield the write orders that follow from rule 1."""
-        for k, a, b in self.undecided_orders:
+        for k, a, b in in_time(self.undecided_orders):
             if b + self.commit in trees[a]:
                 yield _Rule((k, a, b), _path(trees[a], a, b + self.commit))
 
     def by_readers(self, trees: _Trees) -> Iterator[_Rule]:
         """Yield the write orders that follow from rule 2."""
-        for k, a, b in self.undecided_orders:
+        for k, a, b in in_time(self.undecided_orders):
             for reader in self.registers.readers.get((k, b), ()):
                 if reader in trees[a + self.commit]:
                     yield _Rule((k, a, b), _path(trees[a + self.commit], a + self.commit, reader), reader)
@@ -134,7 +136,7 @@ class _Inference:
     def by_open_reads(self, trees: _Trees) -> bool:
         """Add the edges from open reads to the writes that they missed. Returns whether there were new ones."""
         has_new_edges = False
-        for k, reader, writer, rivals in self.reads:
+        for k, reader, writer, rivals in in_time(self.reads):
             edges = self.after[reader]
             if writer + self.commit not in edges and (miss := self._miss(trees, k, reader, writer, rivals)):
                 edges[writer + self.commit] = miss
@@ -144,7 +146,7 @@ class _Inference:
     def _miss(self, trees: _Trees, k: int, reader: int, writer: int, rivals: Collection[int]) -> _Miss | None:
         """Return the proof that rule 3 applies, or None if some rival cannot be ruled out."""
         miss = _Miss(k, [], [])
-        for rival in rivals:
+        for rival in in_time(rivals):
             if rival in (INITIAL, reader):
                 continue
             pairs = (rival, writer), (reader, rival)

@@ -10,10 +10,10 @@ from typing import Any
 from splitbrain.histories.transactions.columns import Transactions
 from splitbrain.support import native
 
+from ..time_limit import TooLongError
 from . import dependencies as finding
 from . import precedence, visibility
 from .dependencies import Dependencies, Edges
-from .limits import TooLongError
 from .precedence import Graph
 
 try:

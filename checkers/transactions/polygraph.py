@@ -29,7 +29,7 @@ from typing import Final, NamedTuple
 
 from splitbrain.histories.transactions.open_reads import INITIAL
 
-from .limits import TooLongError
+from ..time_limit import TooLongError, count_steps, in_time
 from .precedence import Graph, add_time, successors
 from .registers import Registers, WriteOrder
 from .topological_order import TopologicalOrder
@@ -109,6 +109,7 @@ class _Search:
         for k in sorted(self.changed):
             writers = sorted(self.registers.writers.get(k, ()), key=lambda t: position[t + commit])
             self.order.steps += len(writers)
+            count_steps(len(writers))
             conflicts += [(k, a, b) for a, b in pairwise(writers) if self._distance((k, a, b)) >= 0]
             if k in self.registers.open:
                 conflicts += self._unexplained(k, writers)
@@ -146,7 +147,7 @@ class _Search:
         """Yield the open reads of a key that this order of writers does not explain."""
         position = self.order.position
         commits = [(position[t + self.commit], t + self.commit) for t in writers]  # Node numbers break ties.
-        for reader, rivals in self.registers.open[k]:
+        for reader, rivals in in_time(self.registers.open[k]):
             index = bisect_left(commits, (position[reader], reader))
             if (last := writers[index - 1] if index else INITIAL) not in rivals:
                 near = [t for t in writers[max(0, index - NEARBY_WRITERS) : index + NEARBY_WRITERS] if t in rivals]
@@ -155,7 +156,7 @@ class _Search:
     def _distant_rivals(self, read: _Unexplained) -> Iterator[int]:
         """Yield the other writers that would explain the read, unless real time rules them out."""
         precedes = self.registers.transactions.precedes
-        for t in read.writers:
+        for t in in_time(read.writers):
             is_timed = self.graph.call and INITIAL not in (t, read.writer)
             if t not in read.near and not (is_timed and (precedes(t, read.writer) or precedes(read.reader, t))):
                 yield t
@@ -223,6 +224,7 @@ class _Search:
 
     def _choose(self, write_order: WriteOrder, proof: _Proof) -> _Proof | None:
         """Add the edges of a write order. If one would close a cycle, stop and return the proof of this conflict."""
+        count_steps(1)
         added: list[tuple[int, int]] = []
         proof.path = [*write_order[1:]]
         self.chosen[write_order] = proof, added

@@ -17,6 +17,7 @@ from msgspec import Struct
 from splitbrain.histories.columns import NEVER
 
 from ..orders.graphs import shortest_cycle
+from ..time_limit import in_time
 from .dependencies import Edges
 
 MAX_STEPS: Final = 2_000_000
@@ -59,11 +60,11 @@ def successors(graph: Graph) -> list[list[int]]:
     after: list[list[int]] = [[] for _ in range(size)]
     if not graph.split:
         for edges in (*graph.before, graph.overwrites):
-            for source, target in zip(edges.source, edges.target, strict=True):
+            for source, target in zip(in_time(edges.source), edges.target, strict=True):
                 after[source].append(target)
         return after
     for edges in graph.before:
-        for source, target in zip(edges.source, edges.target, strict=True):
+        for source, target in zip(in_time(edges.source), edges.target, strict=True):
             after[nodes + source].append(target)
     for source, target in zip(graph.overwrites.source, graph.overwrites.target, strict=True):
         after[source].append(nodes + target if target < transaction_count else target)
@@ -79,7 +80,7 @@ def add_time(graph: Graph, after: list[list[int]]) -> None:
     events += [(position, t, False) for t, position in enumerate(graph.call)]
     # Consecutive returns share one time node, which precedes all later calls.
     time_node, follows_return = -1, False
-    for _, t, returned in sorted(events):
+    for _, t, returned in in_time(sorted(events)):
         if not returned:
             follows_return = False
             if time_node >= 0:

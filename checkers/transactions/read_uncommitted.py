@@ -15,6 +15,7 @@ from splitbrain.histories.transactions.columns import APPEND, LIST, OK, READS, T
 from splitbrain.histories.transactions.open_reads import AmbiguousRead
 
 from ..models.values import canonical
+from ..time_limit import in_time
 from .steps import history_with, transactions_of
 
 _Read: TypeAlias = tuple[int, int, tuple[Value, ...]]
@@ -50,7 +51,7 @@ class _List:
 
     def decisive_read(self) -> _Read:
         """Return a read with an unwritten or duplicated element, or else the longest sequence of committed appends."""
-        for t, position, elements in self.reads:
+        for t, position, elements in in_time(self.reads):
             counts = Counter(map(canonical, elements))
             if any(count > self.appended[element] for element, count in counts.items()):
                 return t, position, elements
@@ -64,7 +65,7 @@ class _List:
 def _lists_of(transactions: Transactions) -> dict[Hashable, _List]:
     keys = (transactions.key_named(k) for k, kind in enumerate(transactions.ordered) if kind == LIST)
     lists = {canonical(key): _List() for key in keys}
-    for t, outcome in enumerate(transactions.outcome):
+    for t, outcome in enumerate(in_time(transactions.outcome)):
         for position, (f, key, value, *_) in enumerate(transactions.steps_of(t)):
             list_ = lists.get(canonical(key))
             if list_ is None or isinstance(value, AmbiguousRead):

@@ -9,7 +9,7 @@ state or an unread append, and -1 if unknown. An *open read* is one that several
 
 from array import array
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from functools import cached_property
 from itertools import pairwise, product
 from typing import Final, TypeAlias
@@ -20,8 +20,8 @@ from splitbrain.histories.columns import NEVER
 from splitbrain.histories.transactions.columns import READ, UNORDERED, Transactions
 from splitbrain.histories.transactions.open_reads import INITIAL
 
+from ..time_limit import count_steps, in_time
 from .dependencies import Dependencies, Edges
-from .limits import TooLongError
 from .versions import rank
 
 Edge: TypeAlias = tuple[int, int]
@@ -62,7 +62,7 @@ class Registers:
         # Without registers (UNORDERED keys), only the writers of unread appends need an order.
         unread_appenders = sorted({t for group in found.unread for t in group})
         relevant = range(len(transactions)) if UNORDERED in transactions.ordered else unread_appenders
-        for t in relevant:
+        for t in in_time(relevant):
             if found.happened[t]:
                 self._index_steps(t, slice(transactions.first[t], transactions.last[t]))
 
@@ -96,7 +96,7 @@ class Registers:
     @cached_property
     def reads(self) -> list[Read]:
         """The first read of each key by each transaction, unless it wrote the key before."""
-        found = (Read(t, k, writer) for (k, writer), readers in self.readers.items() for t in readers)
+        found = (Read(t, k, writer) for (k, writer), readers in in_time(self.readers.items()) for t in readers)
         return sorted(found, key=lambda read: read.reader)
 
     @cached_property
@@ -111,7 +111,7 @@ class Registers:
         if not self.transactions.revisions:
             return []
         orders = []
-        for k, writers in self.writers.items():
+        for k, writers in in_time(self.writers.items()):
             by_revision = defaultdict(list)
             for t, version in writers.items():
                 if (k, version) in self.transactions.revisions:
@@ -127,14 +127,15 @@ class Registers:
         for k, a, b in self.reported:
             for t in self.readers.get((k, a), ()):
                 overwriters[t].append(b)
-        for (k, writer), readers in self.readers.items():
+        for (k, writer), readers in in_time(self.readers.items()):
             writers = self.writers.get(k, ())
             replacing = writers if writer == INITIAL else [t for t in readers if t in writers]
             if replacing:
                 for t in readers:
+                    count_steps(len(replacing))
                     overwriters[t] += replacing
         edges = Edges(array("i"), array("i"))
-        for t in sorted(overwriters):
+        for t in in_time(sorted(overwriters)):
             targets = sorted({*overwriters[t]} - {t})
             edges.source.extend([t] * len(targets))
             edges.target.extend(targets)
@@ -146,7 +147,6 @@ def implied_writes(
     order: Sequence[int],
     reads: Edges,
     previous: Sequence[int],
-    spent: Callable[[], bool],
     *,
     closed: bool,
 ) -> Implied:
@@ -154,7 +154,7 @@ def implied_writes(
 
     If it reads the initial value instead, the reader itself precedes A. A transaction sees the writers that it read
     from (`reads`), the earlier transactions of its session (`previous`), and if `closed` everything that these saw.
-    `order` is a topological order. Raise TooLongError once `spent()`.
+    `order` is a topological order.
     """
     read_from: dict[int, list[int]] = defaultdict(list)
     for source, target in zip(reads.source, reads.target, strict=True):
@@ -162,13 +162,12 @@ def implied_writes(
     reads_by_reader: dict[int, list[Read]] = defaultdict(list)
     for read in registers.reads:
         reads_by_reader[read.reader].append(read)
+    last_read = {read.key: rank for rank, t in enumerate(in_time(order)) for read in reads_by_reader.get(t, ())}
 
     # Sets of transactions are bit masks. To bound their size, each pass gives bits to only one slice of `order`.
     implied: Implied = {}
     for begin in range(0, len(order), WRITERS_PER_PASS):
         bits = {t: 1 << offset for offset, t in enumerate(order[begin : begin + WRITERS_PER_PASS])}
-        if spent():
-            raise TooLongError
         writer_masks: dict[int, int] = defaultdict(int)
         for t, bit in bits.items():
             for k in registers.keys[t]:
@@ -177,7 +176,8 @@ def implied_writes(
         # Bit masks over this pass's writers: those that each transaction sees, and those earlier in its session.
         past: dict[int, int] = {}
         session_past: dict[int, int] = {}
-        for t in order[begin:]:
+        end = max((last_read.get(k, -1) + 1 for k in writer_masks), default=0)  # Later reads have other keys.
+        for t in in_time(order[begin:end]):
             sees = 0
             for other in read_from.get(t, ()):
                 sees |= bits.get(other, 0) | (past.get(other, 0) if closed else 0)

@@ -39,7 +39,7 @@ from splitbrain.histories.transactions.step_lists import QUERIES, STEPS, are_ste
 from ..models.values import canonical, format_model_value
 from ..signatures import Shape, Signature, Signatures
 from ..ties import overlapping_positions
-from .limits import until_spent
+from ..time_limit import in_time, time_limit
 
 if TYPE_CHECKING:
     from splitbrain.histories.transactions.assembly import Assembly
@@ -74,15 +74,18 @@ def transactions_of(history: History, spent: Callable[[], bool] = lambda: False)
     Raises HistoryError for a transaction that is not a list of steps, and TooLongError once `spent()`.
     """
     known = vars(history).get("transactions")  # Set if the loader built the columns directly.
-    return known if isinstance(known, Transactions) else _assembled(history, spent, phantoms=True)
+    if isinstance(known, Transactions):
+        return known
+    with time_limit(spent):
+        return _assembled(history, phantoms=True)
 
 
 def with_open_reads(history: History) -> Transactions:
     """Like `transactions_of`, but turn reads of repeated register values into open reads."""
-    return _assembled(history, lambda: False, phantoms=True, expanded=True)
+    return _assembled(history, phantoms=True, expanded=True)
 
 
-def _assembled(history: History, spent: Callable[[], bool], *, phantoms: bool, expanded: bool = False) -> Transactions:
+def _assembled(history: History, *, phantoms: bool, expanded: bool = False) -> Transactions:
     """Build the columns. With `phantoms`, scans also read absent keys. `expanded` forces the use of expansion.py."""
     # Imported here, because every check loads steps.py.
     from splitbrain.histories.transactions.assembly import Assembly
@@ -95,15 +98,15 @@ def _assembled(history: History, spent: Callable[[], bool], *, phantoms: bool, e
         rows = [
             row for row, f in enumerate(columns.f) if f in txn_name_ids or are_steps(columns.values[columns.input[row]])
         ] or rows
-    reader = _Reader(columns, rows, history.initial, spent, phantoms=phantoms, expanded=expanded)
+    reader = _Reader(columns, rows, history.initial, phantoms=phantoms, expanded=expanded)
 
     # Register all transactions, and then add their steps. With `coarse` times, equal timestamps are concurrent.
     assembly = Assembly(reader.registers)
     calls, returns = overlapping_positions(columns) if history.coarse else (columns.call, columns.return_)
-    for row in rows:
+    for row in in_time(rows):
         t = assembly.begin(columns.process[row], calls[row])
         assembly.end(t, columns.outcome[row], returns[row])
-    for t in until_spent(_in_response_order(assembly), spent):
+    for t in in_time(_in_response_order(assembly)):
         assembly.add(t, reader.canonical_steps(t))
         if assembly.outcome[t] == OK:
             for key, value, version in reader.versions(t):
@@ -114,7 +117,7 @@ def _assembled(history: History, spent: Callable[[], bool], *, phantoms: bool, e
     transactions = assembly.transactions(reader.steps.__getitem__, rows)
     has_predicates = phantoms and reader.kinds & {SCAN, EXISTS}
     # Levels that allow phantoms build this second set of columns on demand.
-    items = partial(_assembled, history, lambda: False, phantoms=False) if has_predicates else None
+    items = partial(_assembled, history, phantoms=False) if has_predicates else None
     return replace(
         transactions,
         omitted=reader.omitted,
@@ -165,7 +168,7 @@ def history_with(transactions: Transactions, steps_of: Callable[[int], Any]) -> 
             completed=end,
         )
 
-    return History().with_operations(map(operation, range(len(transactions))))
+    return History().with_operations(map(operation, in_time(range(len(transactions)))))
 
 
 def _in_response_order(assembly: "Assembly") -> list[int]:
@@ -183,7 +186,6 @@ class _Reader:
         columns: Columns,
         rows: Sequence[int],
         initial: Value,
-        spent: Callable[[], bool],
         *,
         phantoms: bool,
         expanded: bool,
@@ -195,7 +197,7 @@ class _Reader:
         self.lists = {canonical(step[1]) for steps in requests for step in steps if STEPS[step[0]] == APPEND}
         """The keys that are appended to. Computed only if there are initial values."""
         self.omitted = ""
-        self.steps: list[Any] = [*map(self._recorded, until_spent(rows, spent))]
+        self.steps: list[Any] = [*map(self._recorded, in_time(rows))]
         self.kinds = {step[0] for steps in self.steps for step in steps}
         self.expanded = expanded or not self.kinds.isdisjoint((DELETE, SCAN, EXISTS, IF_EMPTY))
         self.unsure = [t for t, row in enumerate(rows) if columns.outcome[row] == INFO and self._has_read(t, row)]
@@ -203,10 +205,10 @@ class _Reader:
             from .expansion import Expansion
 
             outcomes = [columns.outcome[row] for row in rows]
-            expansion = Expansion(self.steps, outcomes, rows, self.initial, spent, phantoms=phantoms)
+            expansion = Expansion(self.steps, outcomes, rows, self.initial, phantoms=phantoms)
             self.steps, self.omitted = expansion.steps, self.omitted or expansion.omitted
         if self.initial is not None:
-            self.steps = [*map(self._relative_steps, self.steps)]
+            self.steps = [*map(self._relative_steps, in_time(self.steps))]
         self.registers: set[Hashable] = set()
         self.repeated: dict[tuple[Hashable, Hashable], str] = {}
         """Values of registers that do not identify a writer, each with the reason. Their reads are left out."""
@@ -223,7 +225,7 @@ class _Reader:
         """Fill `registers`, `repeated` and `opaque` from the writes."""
         is_list_by_key: dict[Hashable, bool] = {}
         written: set[tuple[Hashable, Hashable]] = set()
-        for row, steps in zip(rows, self.steps, strict=True):
+        for row, steps in zip(in_time(rows), self.steps, strict=True):
             writes = (step for step in steps if step[0] not in READS)
             for f, key, value, *_ in writes:
                 key_id = canonical(key)

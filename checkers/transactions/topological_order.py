@@ -14,6 +14,8 @@ from collections.abc import Iterable, Sequence
 from itertools import chain
 from typing import Final
 
+from ..time_limit import in_time
+
 GAP: Final = 1 << 64
 """The initial distance between neighbours, which leaves room to move nodes between them."""
 
@@ -28,7 +30,7 @@ class TopologicalOrder:
         """
         self.after = after
         self.before: list[list[int]] = [[] for _ in after]
-        for node, others in enumerate(after):
+        for node, others in enumerate(in_time(after)):
             for other in others:
                 self.before[other].append(node)
         self.position = [-1] * len(after)
@@ -39,7 +41,7 @@ class TopologicalOrder:
         # Depth-first search along incoming edges: place each node after all its predecessors. -1 means unplaced.
         position, before = self.position, self.before
         next_position = 0
-        for root in chain(preferred, range(len(after))):
+        for root in in_time(chain(preferred, range(len(after)))):
             stack = [root] if position[root] < 0 else []
             while stack:
                 if unplaced_predecessors := [each for each in before[stack[-1]] if position[each] < 0]:

@@ -4,7 +4,7 @@ Their reads count if and only if they committed. For example, an SQL log has the
 timed out. Likewise, an observed `w-if-empty` implies that its scan returned no rows.
 """
 
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Collection, Iterator
 from itertools import chain, combinations, islice
 from typing import Any, Final
 
@@ -15,6 +15,7 @@ from splitbrain.histories.operation import Operation
 from splitbrain.histories.transactions.columns import IF_EMPTY, SCAN, Transactions
 from splitbrain.histories.transactions.step_lists import STEPS
 
+from ..time_limit import in_time
 from .kernel import dependencies
 from .steps import transactions_of
 
@@ -22,9 +23,7 @@ MAX_CASES: Final = 16
 """How many combinations of outcomes are tried at most."""
 
 
-def with_seen_commits(
-    history: History, transactions: Transactions, spent: Callable[[], bool]
-) -> tuple[History, Transactions]:
+def with_seen_commits(history: History, transactions: Transactions) -> tuple[History, Transactions]:
     """Mark each unsure transaction as committed if a read requires its write, and repeat until nothing changes."""
     while True:
         happened = dependencies(transactions).happened
@@ -32,7 +31,7 @@ def with_seen_commits(
         if not seen:
             return history, transactions
         history = _with_outcomes(history, committed=seen)
-        transactions = transactions_of(history, spent)
+        transactions = transactions_of(history)
 
 
 def cases(history: History, transactions: Transactions) -> Iterator[History]:
@@ -58,7 +57,7 @@ def _with_outcomes(history: History, committed: Collection[int], failed: Collect
     last = max(max(operation.call, operation.return_ or 0) for operation in history)
     time = history.span[1]
     operations = []
-    for each in history:
+    for each in in_time(history):
         if each.index in committed:
             last += 1
             steps = each.output or _known_steps(each)

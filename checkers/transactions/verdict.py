@@ -10,6 +10,7 @@ left out, for the reason in `transactions.omitted`. Three cases need a further a
 """
 
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from functools import cache, cached_property
 from typing import TYPE_CHECKING, Final
 
@@ -20,8 +21,9 @@ from splitbrain.histories.transactions.columns import Transactions
 from splitbrain.histories.transactions.problems import Problem
 
 from ..anomaly_names import anomaly_name
+from ..time_limit import TooLongError, time_limit, while_time_lasts
 from ..verdict import Validity
-from .analysis import SMALL_HISTORY_TRANSACTIONS, IsolationAnalysis
+from .analysis import IsolationAnalysis
 from .levels import (
     EVERY,
     ITEM_LEVELS,
@@ -128,7 +130,13 @@ def judge(
 
     The `needed` level gets a larger search budget. Searches end as unknown once `spent()` is true.
     """
-    requested = {*map(level_named, levels)}
+    with time_limit(spent):
+        return _check_all_levels(given, {*map(level_named, levels)}, needed, spent)
+
+
+def _check_all_levels(
+    given: Transactions, requested: set[str], needed: str, spent: Callable[[], bool]
+) -> IsolationVerdict:
     if given.items and "serializable" in requested:
         requested.add(REPEATABLE)
     base_levels = requested - ITEM_LEVELS
@@ -136,7 +144,10 @@ def judge(
         base_levels |= {"read-committed", "serializable"}
     result = _check_levels(given, sorted(base_levels, key=EVERY.index), "" if needed in ITEM_LEVELS else needed, spent)
     for level in sorted(requested & ITEM_LEVELS, key=EVERY.index):
-        result = _with_item_level(result, level, spent, is_needed=level == needed)
+        try:
+            result = _with_item_level(result, level, spent, is_needed=level == needed)
+        except TooLongError:
+            result = _with_timeout(result, level)
 
     uncommitted = result.levels.get(UNCOMMITTED)
     # `odd` has flat (problem, transaction, step) triples. INCOMPATIBLE: neither of two reads is a prefix of the other.
@@ -145,9 +156,16 @@ def judge(
     if uncommitted.anomaly is not None and uncommitted.anomaly.problem is Problem.UNWRITTEN:
         return result  # No rollback explains it.
     # Read uncommitted restricts only the order of writes, so lists may show appends that are rolled back later.
-    rechecked = _check_levels(orders_only(given), (UNCOMMITTED,), "", spent)
+    try:
+        rechecked = _check_levels(orders_only(given), (UNCOMMITTED,), "", spent)
+    except TooLongError:
+        rechecked = _with_timeout(IsolationVerdict(given, {}), UNCOMMITTED)
     further = rechecked.further if needed == UNCOMMITTED else result.further
     return IsolationVerdict(given, {**result.levels, **rechecked.levels}, further)
+
+
+def _with_timeout(result: IsolationVerdict, level: str) -> IsolationVerdict:
+    return replace(result, levels={**result.levels, level: LevelVerdict(level, Validity.UNKNOWN, "the time ran out")})
 
 
 def _with_item_level(
@@ -158,14 +176,7 @@ def _with_item_level(
     # Serializability implies both of these levels.
     verdict = result.levels["serializable"]
     further = result.further
-    if (
-        verdict.validity is not Validity.VALID
-        and transactions.items
-        and len(transactions) > SMALL_HISTORY_TRANSACTIONS
-        and spent()
-    ):
-        verdict = LevelVerdict(level, Validity.UNKNOWN, "the time ran out")
-    elif verdict.validity is not Validity.VALID:
+    if verdict.validity is not Validity.VALID:
         checked_level = "serializable" if level == REPEATABLE else level
         item_result = _check_levels(
             transactions.items() if transactions.items else transactions,
@@ -188,7 +199,9 @@ def _check_levels(
 
     @cache
     def anomaly(level: str) -> "Anomaly | None":
-        return _confirmed(analysis, level, analysis.violation_of(level))
+        with suppress(TooLongError):
+            return _confirmed(analysis, level, analysis.violation_of(level))
+        return None
 
     def verdict(level: str) -> LevelVerdict:
         holds = analysis.holds.get(level)
@@ -207,12 +220,15 @@ def _check_levels(
 
     verdicts = {level: verdict(level) for level in levels}
     if undecided := [level for level in levels if verdicts[level].reason == TOO_MANY_CASES]:
-        for level, each in _by_cases(transactions, undecided, spent).items():
+        decided = {}
+        with suppress(TooLongError):
+            decided = _by_cases(transactions, undecided, spent)
+        for level, each in decided.items():
             # An anomaly also violates the stronger levels that have none yet.
             implied = [name for name in levels if each.anomaly and level in weaker(name) and not verdicts[name].anomaly]
             verdicts |= {name: replace(each, level=name) for name in (level, *implied)}
     further = (_confirmed(analysis, *each) for each in analysis.further_violations(needed or levels[-1]) if not spent())
-    return IsolationVerdict(transactions, verdicts, tuple(filter(None, further)))
+    return IsolationVerdict(transactions, verdicts, tuple(filter(None, while_time_lasts(further))))
 
 
 def _by_cases(transactions: Transactions, levels: Sequence[str], spent: Callable[[], bool]) -> dict[str, LevelVerdict]:

@@ -24,6 +24,7 @@ from splitbrain.histories.transactions.open_reads import INITIAL, AmbiguousRead
 from splitbrain.histories.transactions.problems import Problem
 
 from ..models.values import canonical, same
+from ..time_limit import in_time
 from .anomalies import PROCESS, REALTIME, RW, WR, WW, Anomaly, Reason, flattened, has_adjacent_misses, shapes
 from .levels import MONOTONIC, VISIBILITY, respects_sessions, respects_time
 from .refutation import Choice, Edges, is_refuted
@@ -315,7 +316,7 @@ class _Tangle:
     def has_no_order(self, spent: Callable[[], bool]) -> bool:
         """Return whether every combination of alternatives has a cycle."""
         transactions, level = self.steps.transactions, self.anomaly.level
-        for a, b in permutations(self.start, 2):
+        for a, b in in_time(permutations(self.start, 2)):
             by_session = respects_sessions(level) and transactions.in_session(a, b)
             if by_session or (respects_time(level) and transactions.precedes(a, b)):
                 self.certain.append((self.commit[a], self.start[b]))
@@ -340,7 +341,7 @@ class _Tangle:
 
         # 1. A reader starts after the commits that it saw, and before those that it provably missed.
         for t, result in reads:
-            for writer in sorted(writes.keys() - {t}):
+            for writer in in_time(sorted(writes.keys() - {t})):
                 if writes[writer] in result:
                     self.certain.append((commit[writer], start[t]))
                 elif (
@@ -352,17 +353,17 @@ class _Tangle:
                     self.certain.append((start[t], commit[writer]))
 
         # 2. Two writes occur in one order or the other. Versions or an observed list may determine which.
-        for a, b in permutations(writes, 2):
+        for a, b in in_time(permutations(writes, 2)):
             if steps.is_older(key, writes[a], writes[b]) or any(
                 _in_order(each, writes[a], writes[b]) for each in orders
             ):
                 self.certain += ordered(a, b)
-        self.choices += [(ordered(a, b), ordered(b, a)) for a, b in combinations(writes, 2)]
+        self.choices += [(ordered(a, b), ordered(b, a)) for a, b in in_time(combinations(writes, 2))]
 
         # 3. An open read cannot directly follow a write, or the initial state, that does not explain it.
         for t in start:
             for read in steps.open_reads(t, key):
-                for writer in sorted({INITIAL, *writes} - {t, *read.writers}):
+                for writer in in_time(sorted({INITIAL, *writes} - {t, *read.writers})):
                     self._constrain_open_read(t, read, writer)
 
     def _constrain_open_read(self, t: int, read: AmbiguousRead, writer: int) -> None:

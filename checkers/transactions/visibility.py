@@ -20,8 +20,8 @@ from collections.abc import Sequence
 
 from splitbrain.histories.transactions.columns import LIST, OK, READ, UNORDERED, WRITE, Transactions
 
+from ..time_limit import TooLongError
 from .dependencies import Dependencies
-from .limits import TooLongError
 
 MAX_STEPS = 200_000_000
 """The number of list elements to visit before giving up with an unknown verdict."""

@@ -6,7 +6,7 @@ from functools import partial
 
 from . import models
 from .models import FIRST_VALUE, STEPS_PER_KEY
-from .recording import CLIENTS, Case, Step, is_late
+from .recording import CLIENTS, Case, Execution, Step, is_late
 
 ISOLATION_LEVELS = (
     "read-uncommitted",
@@ -75,6 +75,56 @@ def registers(count: int, is_invalid: bool) -> Iterator[Step]:
             yield Step("write", values[key], key=key)
 
 
+def register_transactions(count: int, is_invalid: bool) -> Iterator[Step]:
+    """Read and write three of ten registers, which new ones replace. The invalid execution has a cycle of reads."""
+    rng = random.Random(1)
+    values: dict[int, int] = {}
+    for number in range(count):
+        results = []
+        for position in range(3):
+            key = number // 8 + rng.randrange(10)
+            if rng.random() < 0.5:
+                results.append(["r", key, values.get(key)])
+            else:
+                values[key] = FIRST_VALUE + 3 * number + position
+                results.append(["w", key, values[key]])
+        yield _transaction(*results)
+        if is_invalid and is_late(number, count):
+            yield _transaction(["w", -1, 1], ["r", -2, 1])
+            yield _transaction(["w", -2, 1], ["r", -1, 1])
+
+
+def after_lost_update(execution: Execution, write: str, count: int, is_invalid: bool) -> Iterator[Step]:
+    """Begin with a lost update. It violates the strong levels, so each weaker one needs its own analysis."""
+    yield from (_transaction(["r", -3, None], [write, -3, value]) for value in (1, 2))
+    yield from execution(count, is_invalid)
+
+
+def after_stale_read(count: int, is_invalid: bool) -> Iterator[Step]:
+    """Like `registers`, but one client misses another's write, so that no linearization proves a weaker level."""
+    yield from [Step("write", 1, key=-1), *[Step("read", key=-2)] * CLIENTS, Step("read", key=-1)]
+    yield from registers(count, is_invalid)
+
+
+def _transaction(*results: list[object]) -> Step:
+    return Step("txn", [[f, key, None if f == "r" else value] for f, key, value in results], results)
+
+
+def redelivered(count: int, is_invalid: bool) -> Iterator[Step]:
+    """Enqueue elements and dequeue them. The invalid execution delivers each one twice."""
+    elements = range(FIRST_VALUE, FIRST_VALUE + count // (2 + is_invalid))
+    yield from (Step("enqueue", element) for element in elements)
+    yield from (Step("dequeue", output=element) for element in elements for _ in range(1 + is_invalid))
+
+
+def emptied_sets(count: int, is_invalid: bool) -> Iterator[Step]:
+    """Add elements, and read them once. In the invalid execution, every later read is empty."""
+    elements = range(FIRST_VALUE, FIRST_VALUE + count // (1 + is_invalid))
+    yield from (Step("add", element) for element in elements)
+    yield from [Step("read", output=[*elements])] * CLIENTS
+    yield from [Step("read", output=[])] * (count - len(elements))
+
+
 def watched_puts(count: int, is_invalid: bool) -> Iterator[Step]:
     """Put values, and watch the changes since the last watch. In an invalid execution, a watch skips a change."""
     changes: list[list[object]] = []
@@ -99,10 +149,16 @@ def ids(count: int, is_invalid: bool) -> Iterator[Step]:
 CASES = (
     Case("model", "set-full", models.growing_set),
     Case("model", "total-queue", partial(models.backlog, order="any", drains=True)),
+    Case("model", "set-full", emptied_sets, "all lost"),
+    Case("model", "total-queue", redelivered, "all duplicated"),
     Case("model", "watch", watched_puts),
     Case("model", "unique-ids", ids),
     Case("model", "counter-bounds", models.counter),
     Case("model", "lock", partial(models.locks, has_tokens=True)),
     *(Case("level", level, list_transactions, "transactions") for level in ISOLATION_LEVELS),
     *(Case("level", level, registers) for level in CONSISTENCY_LEVELS),
+    *(Case("level", level, after_stale_read, "stale read") for level in CONSISTENCY_LEVELS[:-1]),
+    Case("level", "strict-serializable", register_transactions, "registers"),
+    Case("level", "causal", partial(after_lost_update, list_transactions, "append"), "lists, lost update"),
+    Case("level", "causal", partial(after_lost_update, register_transactions, "w"), "registers, lost update"),
 )
