@@ -75,7 +75,7 @@ def results_at_all_limits(check, clock, limits=12):
 def test_a_check_that_is_cut_short_is_unknown_or_right(name, ticking_clock):
     checker = checker_of(CASES[name])
     for is_invalid, expected in enumerate(("valid", "invalid")):
-        history = history_of(CASES[name].execution(100, is_invalid))
+        history = history_of(CASES[name].execution(200, is_invalid))
         verdicts = results_at_all_limits(lambda budget, history=history: checker.check(history, budget), ticking_clock)
         assert [verdicts[0].validity, verdicts[-1].validity] == ["unknown", expected]
         assert {verdict.validity for verdict in verdicts} == {"unknown", expected}
@@ -143,6 +143,6 @@ def test_the_work_is_linear_and_interrupted_by_clock_reads(name, monkeypatch):
 @pytest.mark.slow
 def test_causal_consistency_is_linear_if_clients_are_replaced(monkeypatch):
     checker = consistency(register(), "causal")
-    histories = [history_of(levels.after_stale_read(size, False), lifetime=30) for size in (1000, 4000)]
+    histories = [history_of(levels.after_stale_read(size, False), lifetime=100) for size in (1500, 6000)]
     short, long = (work_at_clock_reads(checker, history, monkeypatch) for history in histories)
     assert long[-1] < 1.3 * 4 * short[-1]
