@@ -184,11 +184,11 @@ def by_component(model: Model, history: History) -> Adapted:
     members: dict[object, list[Value]] = {}
     for key in names:
         members.setdefault(root(key), []).append(names[key])
+    component_keys = {each: keys[0] if len(keys) == 1 else tuple(keys) for each, keys in members.items()}
 
     def keyed() -> Iterator[Operation]:
         for operation in history.operations:
             own = steps(operation)
-            together = members[root(canonical(own[0][1]))] if own else []
-            yield replace(operation, key=together[0] if len(together) == 1 else tuple(together) or None)
+            yield replace(operation, key=component_keys[root(canonical(own[0][1]))] if own else None)
 
     return Adapted(model, history.with_operations(keyed()))
