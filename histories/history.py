@@ -150,7 +150,7 @@ class History:
         if self.source.unjudged != file.loaded.source.unjudged:  # The reason why it cannot be reported as valid.
             other = other.with_source(unjudged=self.source.unjudged)
         if self.source.truncation != file.loaded.source.truncation:  # It was joined from several files.
-            other = other.with_source(truncation=self.source.truncation)
+            other = other.with_source(truncation=self.source.truncation, last_line=self.source.last_line)
         if self.columns is not file.loaded.columns:  # It was sliced, filtered or translated.
             other = other.with_operations(same_part(self.operations, file.loaded.operations, other.operations))
         return other if self.initial == file.loaded.initial else other.with_initial(self.initial)

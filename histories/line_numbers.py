@@ -64,6 +64,8 @@ class LineNumbers:
             data = self._content or files.read(self._path, MAX_REREAD_BYTES)
             if len(data) >= MAX_REREAD_BYTES:
                 return _NO_LINES
+            if last_line := self.history.source.last_line:
+                data = data[: last_line.start]
             format = self._format or detect(self._path, data)
             if format == "splitbrain":
                 return jsonl.operation_lines(self._path, data)

@@ -2,7 +2,8 @@
 
 import os
 from collections import defaultdict
-from collections.abc import Hashable, Iterator, Sequence
+from collections.abc import Hashable, Iterator, Mapping, Sequence
+from functools import partial
 from itertools import combinations, pairwise
 
 import msgspec
@@ -17,8 +18,9 @@ from .formats.parsers.lines import Record
 from .formats.parsers.records import Records
 from .history import History
 from .operation import Value
-from .source import Truncation
-from .store import load_bytes, load_with
+from .source import LastLine, Truncation
+from .store import load_records, load_with
+from .truncation import Contents, read_whole_lines
 
 
 class _Part(msgspec.Struct, frozen=True):
@@ -63,8 +65,12 @@ def joined(name: str, paths: Sequence[str], format: str | None, options: Options
     Fields and words are inferred from all records together, because one client may only read what another wrote.
     """
     contents = {path: data for path in paths if (data := files.read(path)).strip()}
-    formats = {format or detect(path, data) for path, data in contents.items()}
     parts = {path: part for path in contents if (part := _summarize(path, format, options))}
+    return read_whole_lines(contents, partial(_joined, name, format, parts), options)
+
+
+def _joined(name: str, format: str | None, parts: Mapping[str, _Part], contents: Contents, options: Options) -> History:
+    formats = {format or detect(path, data) for path, data in contents.items()}
     # One name in two files at the same time stands for two clients, which must be renamed.
     share_clients = any(
         one.clients & other.clients and one.overlaps(other) for one, other in combinations(parts.values(), 2)
@@ -91,11 +97,11 @@ def joined(name: str, paths: Sequence[str], format: str | None, options: Options
     else:
         raise HistoryError("--join takes records (JSON, CSV, logs), or EDN files with different processes", name)
 
-    history = load_bytes(name, b"\n".join(lines), format, options, spellings)
+    history = load_records(name, b"\n".join(lines), format, options, spellings)
     if history.labels.times in ("positions", "none"):
         raise HistoryError("files without times cannot be joined: record a time for each event", name)
     if truncation is not None:
-        history = history.with_source(truncation=truncation)
+        history = history.with_source(truncation=truncation, last_line=LastLine(truncation.location))
     return history.with_warnings((*warnings, *history.warnings))
 
 

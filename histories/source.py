@@ -20,6 +20,17 @@ class File(Struct, Generic[H], frozen=True):
     loaded: H
 
 
+class LastLine(Struct, frozen=True):
+    """A file's last line, which is truncated or, if it `is_doubtful`, may be."""
+
+    location: str
+    """The line, for messages."""
+    is_ignored: bool = True
+    is_doubtful: bool = False
+    start: int | None = None
+    """The offset from which the file was not read, if known."""
+
+
 class Truncation(Struct, frozen=True):
     """The truncated end of a file with one record per operation. Other operations may have observed the lost ones."""
 
@@ -27,6 +38,8 @@ class Truncation(Struct, frozen=True):
     """The truncated line, for messages."""
     complete_before: int | None = None
     """A time before which no lost operation began, if one is known."""
+    is_doubtful: bool = False
+    """Whether the file may be complete after all, because only its final line break is visibly missing."""
 
 
 class Source(Struct, Generic[H], frozen=True):
@@ -50,6 +63,9 @@ class Source(Struct, Generic[H], frozen=True):
     """Whether the recorder states that each output is a result, and never a status code or an echoed input."""
     truncation: Truncation | None = None
     """If it is set, a violation may be due to lost operations."""
+    last_line: LastLine | None = None
+    shows_pending: bool | None = None
+    """Whether an operation has a record before it takes effect. None if that follows from the field mapping."""
 
 
 def is_part(part: Sequence[Operation], whole: Sequence[Operation]) -> bool:

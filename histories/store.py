@@ -2,6 +2,7 @@
 
 import os
 from collections.abc import Mapping
+from functools import partial
 from importlib import import_module
 from typing import TYPE_CHECKING, Final
 
@@ -100,10 +101,24 @@ def _load_excerpt(name: str, data: bytes, format: str | None, options: Options) 
     return history.with_source(unjudged=excerpt.inconclusive_reason) if excerpt.inconclusive_reason else history
 
 
-def load_bytes(
+def load_bytes(name: str, data: bytes, format: str | None, options: Options) -> History:
+    """Parse a history from a file's content, whose last line may be truncated."""
+    if data.endswith(b"\n") or files.is_bincode(name, data):
+        return load_records(name, data, format, options)
+    from .truncation import read_whole_lines
+
+    return read_whole_lines({name: data}, partial(_load_only_file, format), options)
+
+
+def _load_only_file(format: str | None, contents: Mapping[str, bytes], options: Options) -> History:
+    [(name, data)] = contents.items()
+    return load_records(name, data, format, options)
+
+
+def load_records(
     name: str, data: bytes, format: str | None, options: Options, spellings: Spellings | None = None
 ) -> History:
-    """Parse a history from a file's content, trying the transaction readers first."""
+    """Parse all lines of the data, trying the transaction readers first."""
     try:
         # With a user's own model, operations stay as they were recorded.
         history = None if format or OWN_MODEL in options else transactions.read(name, data, options, spellings)

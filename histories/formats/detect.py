@@ -31,7 +31,9 @@ HEAD_BYTES: Final = 1 << 16
 Spellings: TypeAlias = dict[int, dict[str, str]]
 """Line -> field -> the original text of a cell, such as `1.10`, for records that were converted to JSON Lines."""
 
-_EXAMPLE: Final = '{"client": 0, "op": "write", "value": 3, "start": 1000, "end": 2000}'
+_JEPSEN_MESSAGE: Final = r"\b(?:INFO|WARN|ERROR)\s[^\n]{0,100}\sjepsen\.(?:core|cli|db)[: ]"
+
+EXAMPLE: Final = '{"client": 0, "op": "write", "value": 3, "start": 1000, "end": 2000}'
 
 
 def require_format(name: str) -> None:
@@ -116,14 +118,17 @@ def detect(path: str, data: bytes) -> str:
             )
         return "jepsen"
     from .jepsen.log import LINE
-    from .parsers.records import Records, fields_of, head_records
+    from .parsers.records import Records, are_operations, fields_of, head_records
     from .parsers.yaml_lists import is_yaml, may_be_flow
 
     if is_yaml(text) or may_be_flow(text):
         return "records"
     if not first and any(map(LINE.search, re.findall(r"(?m)^.*:(?:invoke|ok|fail|info)\s.*", text))):
         return "jepsen-log"
-    fields = {name for record in head_records(data) for name, _ in fields_of(record)}
+    records = head_records(data)
+    if not first and re.search(_JEPSEN_MESSAGE, text) and not are_operations(records):
+        return "jepsen-log"  # Its operations come after a long setup, or never.
+    fields = {name for record in records for name, _ in fields_of(record)}
     if len(fields) <= 2 and text.startswith("{"):  # one large object, or a syntax error that the reader can report
         source = Records(path, data)
         fields = {*next(iter(source), ())}
@@ -136,7 +141,7 @@ def detect(path: str, data: bytes) -> str:
     elif len(fields) > 2 or any(isinstance(value, dict) for value in first.values()):
         return "records"
     else:
-        reason = f"unrecognized history format: write one line per operation, as in {_EXAMPLE}"
+        reason = f"unrecognized history format: write one line per operation, as in {EXAMPLE}"
     raise HistoryError(reason, path, line_number)
 
 
@@ -148,6 +153,8 @@ def has_operations(path: str, data: bytes) -> bool:
         return False
     if format == "jepsen":
         return re.search(rb":(?:type|f|op|operation)[\s,]+[:\"]", data.lstrip()[:HEAD_BYTES]) is not None
+    if format == "jepsen-log":
+        return re.search(rb"\s:(?:invoke|ok|fail|info)\s", data.lstrip()[:HEAD_BYTES]) is not None
     if format != "records":
         return True
     from .parsers.records import are_operations, head_records

@@ -74,7 +74,7 @@ from .checker_choice import (
 from .culprit_lines import with_culprit_lines
 from .missing_times import load_for_level
 from .options import CheckOptions as CheckOptions
-from .rereading import queue_names, reread_for, with_queue_names
+from .rereading import queue_names, reread_for, with_queue_names, workload_names
 from .unchecked_responses import with_ignored_responses
 
 if TYPE_CHECKING:
@@ -94,7 +94,7 @@ def check_history(
     operation that the model does not know, and ContractError for a model whose steps are malformed.
     """
     if not isinstance(source, str):
-        yield from _Check(options, budget, name).results(source)
+        yield from _Check(options, budget, name).confirmed_results(source)
         return
     run_history = os.path.join(source, HISTORY)
     file = run_history if os.path.isfile(run_history) else file_of(source)
@@ -118,6 +118,7 @@ def check_history(
         require_effect(history.reading.unused, options.read_options, history.reading)
     if history.reading and not (
         _may_be_ambiguous(history.reading)
+        or history.source.last_line
         or options.own_model
         or queue_names(options, history)
         or doubtful_client_fields(history)
@@ -126,7 +127,7 @@ def check_history(
     check = _Check(replace(options, store=store_of(file, history.reading)), budget, name or source, run_of(file))
     lines = LineNumbers(history, file, options.format, options.read_options, content)
     try:
-        for result in check.results(history):
+        for result in check.confirmed_results(history):
             yield result if check.run_dir else with_culprit_lines(result, lines)
     except OperationError as error:
         line = lines.of(error.operation, completion=isinstance(error, InvalidResponseError))
@@ -157,6 +158,14 @@ class _Check(Struct, frozen=True):
     budget: Budget
     name: str
     run_dir: "Path | None" = None
+
+    def confirmed_results(self, source: History) -> Iterator[CheckResult]:
+        """Like `results`, but a failure must not depend on a last line that may be truncated."""
+        if source.source.last_line is None or source.source.last_line.is_ignored:
+            return self.results(source)
+        from .truncated_files import confirmed_results
+
+        return confirmed_results(source, self.results, partial(self.unknown_result, source, source.reading))
 
     def results(self, source: History) -> Iterator[CheckResult]:
         """Like `_results`, but `sys.exit` in a model makes the check inconclusive, as in a run."""
@@ -342,7 +351,7 @@ class _Check(Struct, frozen=True):
         history = self._normalized(original, has_workload)
         mapping = original.reading
         if has_workload and mapping is not None:
-            mapping = replace(mapping, names=options.names)
+            mapping = replace(mapping, names={**workload_names(options, original), **options.names})
         notes: tuple[str, ...] = ()
         if options.own_model is not None:
             from splitbrain.checkers.models.user_models import adapt_to_custom_model
@@ -413,7 +422,7 @@ class _Check(Struct, frozen=True):
         if options.initial is not None:
             history = initial.with_initial(history, initial.parse(options.initial))
         if has_workload:
-            history = renamed(history, options.names)
+            history = renamed(history, {**workload_names(options, history), **options.names})
         else:
             known = options.chosen.functions if isinstance(options.chosen, Model) else frozenset()
             history = with_standard_names(history, options.names, known)

@@ -68,7 +68,10 @@ class CheckResult(Struct, frozen=True, dict=True):
         return grade, sentence
 
     def _caveats(self) -> list[str]:
-        return caveats_in(self.verdicts) + caveats_of(self.history, self.choice, self.field_mapping)
+        caveats = caveats_in(self.verdicts) + caveats_of(self.history, self.choice, self.field_mapping)
+        if (line := self.history.source.last_line) and line.is_ignored:
+            caveats.append(f"{line.location} is truncated and was not checked")
+        return caveats
 
     @cached_property
     def has_only_writes(self) -> bool:

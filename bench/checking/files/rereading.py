@@ -1,6 +1,7 @@
 """Reads a file again where the user's model, workload or initial values settle what the reader had to guess."""
 
 from collections.abc import Mapping, Sequence
+from typing import Final
 
 from splitbrain.checkers.checker import Checker, model_in
 from splitbrain.checkers.models import Model
@@ -18,6 +19,9 @@ from splitbrain.histories.history import History
 from splitbrain.histories.source import is_part
 
 from .options import CheckOptions
+
+_SYNONYMS: Final = (("read", "get"), ("write", "put"))
+"""The names of the same operations in the register and the key-value models."""
 
 
 def reread_for(options: CheckOptions, history: History) -> History:
@@ -59,6 +63,27 @@ def queue_names(options: CheckOptions, history: History) -> dict[str, str]:
     kinds = PUT_AND_GET["queue" if "enqueue" in supported else "stack"]
     unmapped = sorted(functions(history) - {*options.names, *supported})
     return {f: kinds[operation(f)] for f in unmapped if operation(f) in kinds}
+
+
+def workload_names(options: CheckOptions, history: History) -> dict[str, str]:
+    """Return the workload's names for operations that it knows only by another name, such as `inc` for `increment`."""
+    if options.workload is None or options.chosen is not None or options.own_model is not None:
+        return {}
+    signatures = [signatures_of(checker, history) for checker in options.workload.checkers]
+    supported = {f for each in signatures for f in each or ()}
+    unknown = functions(history) - {*options.names, *supported}
+    if not supported or not unknown:
+        return {}
+    from splitbrain.histories.formats.vocabulary import operation  # slow to load
+
+    inferred = history.reading.names if history.reading else {}
+    names = {}
+    for f in sorted(unknown):
+        standard = inferred.get(f) or operation(f)
+        synonyms = next((pair for pair in _SYNONYMS if standard in pair), ())
+        for name in [name for name in (standard, *synonyms) if name in supported][:1]:
+            names[f] = name
+    return names
 
 
 def _with_workload_names(history: History, checkers: Sequence[Checker], user_names: Mapping[str, str]) -> History:

@@ -1,23 +1,81 @@
-"""Reports a violation in a truncated file only if no lost operation can explain it.
+"""Reports a violation in a file that is or may be truncated only if the lost records cannot explain it.
 
-If the lost record is a write, a correct read of its value looks like a violation. A level that respects real time holds
-for every prefix of a history, so a violation counts if it is in the prefix before any lost operation can have begun.
+The last line may have lost its end, as in a read of 10 instead of 1037. So a failure is confirmed without that line.
+
+Whole records may be lost too. If one is a write, a correct read of its value looks like a violation. A level that
+respects real time holds for every prefix of a history, so a violation counts if it is in the prefix before any lost
+operation can have begun.
 """
 
+from array import array
+from bisect import bisect_left
 from collections.abc import Callable, Iterator
 from itertools import chain
+from typing import Final
 
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
 from splitbrain.checkers.consistency.levels import LINEARIZABLE
 from splitbrain.checkers.transactions.levels import respects_time
 from splitbrain.checkers.verdict import Validity, Verdict
+from splitbrain.errors import HistoryError
+from splitbrain.histories.column_functions import scatter
+from splitbrain.histories.columns import NEVER, NO_TIME, OUTCOMES
 from splitbrain.histories.history import History
-from splitbrain.histories.operation import Operation
-from splitbrain.histories.source import Truncation
+from splitbrain.histories.source import Truncation, is_part
+from splitbrain.histories.truncation import WITHOUT_LAST_LINE
 
 from ..stages import Verdicts
+from .check_result import CheckResult
 from .checker_choice import CheckerChoice
+
+_IF_COMPLETE: Final = "if the file is complete, end it with a line break"
+
+
+def confirmed_results(
+    history: History, check: Callable[[History], Iterator[CheckResult]], unknown: Callable[[str], CheckResult]
+) -> Iterator[CheckResult]:
+    """Yield the results of `check`, or an `unknown` one if a failure depends on the history's doubtful last line."""
+    grade, results = _started(lambda: check(history))
+    if grade != "valid":
+        other_grade, other_results = _started(lambda: check(_without_last_line(history)))
+        if other_grade == "invalid":
+            results = other_results
+        elif other_grade != grade:
+            assert history.source.last_line is not None
+            subject = f"{history.source.last_line.location} has no line break and may be truncated"
+            found = "the violation" if grade == "invalid" else "the result"
+            results = iter([unknown(f"{subject}, which may explain {found}: {_IF_COMPLETE}")])
+    yield from results
+
+
+def _started(check: Callable[[], Iterator[CheckResult]]) -> tuple[str, Iterator[CheckResult]]:
+    """Return the grade and all results. After an error, the grade is "error", and the results raise it."""
+    try:
+        results = check()
+        first = next(results)
+    except HistoryError as error:
+        return "error", _raising(error)
+    return first.grade, chain([first], results)
+
+
+def _raising(error: HistoryError) -> Iterator[CheckResult]:
+    yield from ()
+    raise error
+
+
+def _without_last_line(history: History) -> History:
+    """Read the history again. Raises HistoryError if that fails, or if the user has changed its operations."""
+    file, reread = history.source.file, history.reread
+    if file is None or reread is None:
+        raise HistoryError("the file cannot be read again")
+    if history.columns is file.loaded.columns:
+        return reread({WITHOUT_LAST_LINE: ""})
+    if not is_part(history.operations, file.loaded.operations):
+        raise HistoryError("the operations are not those of the file")
+    selected = {(operation.process, operation.invoked, operation.key) for operation in history}
+    shorter = file.read({WITHOUT_LAST_LINE: ""}).with_initial(history.initial)
+    return shorter.filter(lambda operation: (operation.process, operation.invoked, operation.key) in selected)
 
 
 def certain_verdicts(
@@ -32,31 +90,51 @@ def certain_verdicts(
         return
 
     if truncation.complete_before is not None:
-        stages = check(replace(choice, history=_prefix(choice.history, truncation.complete_before)))
-        of_prefix = next(stages)
+        prefix_stages = check(replace(choice, history=_prefix(choice.history, truncation.complete_before)))
+        of_prefix = next(prefix_stages)
         certain = _violations(of_prefix)
         if certain and all(each.checker == LINEARIZABLE or respects_time(each.checker) for each in certain):
             # Weaker guarantees that hold for the prefix may not hold for the file.
-            yield from (replace(stage, graded=None) for stage in chain([of_prefix], stages))
+            for stage in chain([of_prefix], prefix_stages):
+                yield replace(stage, graded=None)
             return
 
-    reason = (
-        f"{truncation.location} is truncated, and a lost write may explain the violation in the other records: "
-        "complete that line, or delete it if no write is missing"
-    )
-    yield Verdicts((Verdict(violated[0].checker, Validity.UNKNOWN, reason),))
+    if truncation.is_doubtful and _lacks_no_write(choice):
+        yield from chain([first], stages)
+        return
+    advice = _IF_COMPLETE if truncation.is_doubtful else "complete that line, or delete it if no write is missing"
+    state = "may be" if truncation.is_doubtful else "is"
+    reason = f"{truncation.location} {state} truncated, and a lost write may explain the violation in the other records"
+    yield Verdicts((Verdict(violated[0].checker, Validity.UNKNOWN, f"{reason}: {advice}"),))
 
 
 def _violations(stage: Verdicts) -> list[Verdict]:
     return [verdict for verdict in stage.verdicts if verdict.validity is Validity.INVALID]
 
 
+def _lacks_no_write(choice: CheckerChoice) -> bool:
+    """Whether registers get a new value from each write, and every value that was read has its write.
+
+    Further writes of new values then cannot explain a violation, at any level.
+    """
+    history = choice.history
+    if choice.model is None or choice.model.is_own or not history.columns.functions <= {"read", "get", "write", "put"}:
+        return False
+    writes = [operation for operation in history if operation.f in ("write", "put")]
+    key_of_value = {operation.input: operation.key for operation in writes if operation.input is not None}
+    reads = (operation for operation in history if operation.f in ("read", "get") and operation.output is not None)
+    return len(key_of_value) == len(writes) and all((read.output, read.key) in key_of_value.items() for read in reads)
+
+
 def _prefix(history: History, time: int) -> History:
     """Return the history as it was just before this time."""
-
-    def as_of_then(operation: Operation) -> Operation:
-        if operation.completed is not None and operation.completed < time:
-            return operation
-        return replace(operation, outcome="info", output=None, return_=None, completed=None, error=None)
-
-    return history.with_operations(as_of_then(operation) for operation in history if operation.invoked < time)
+    count = bisect_left(history.columns.invoked, time)
+    arrays = {name: column[:count] for name, column in asdict(history.columns).items() if isinstance(column, array)}
+    pending = array("i", [row for row, end in enumerate(arrays["completed"]) if end >= time])
+    unknown = {"outcome": OUTCOMES.index("info"), "output": 0, "error": 0, "return_": NEVER, "completed": NO_TIME}
+    for name, cell in unknown.items():
+        scatter(arrays[name], pending, cell)
+    prefix = history.with_columns(replace(history.columns, **arrays, lines=None))
+    if history.is_whole:
+        return prefix
+    return prefix.with_operations(replace(new, index=old.index) for new, old in zip(prefix, history, strict=False))

@@ -6,11 +6,12 @@ A whole operation looks like `op=read start=5 end=9`. Events come in pairs, such
 
 import re
 from collections.abc import Sequence
-from typing import Final
+from typing import Any, Final
 
 from splitbrain.errors import HistoryError, NoTimesError
 
 from ...field_mapping import spelled_fields
+from ..detect import EXAMPLE
 from ..field_names import EXPORTED_COLUMNS, candidate_meanings, fields_suggesting
 from ..mapping.fault_records import fault_rows
 from ..mapping.layout import functions_of
@@ -37,6 +38,9 @@ def infer_layout(builder: MappingBuilder, table: Table) -> None:
     infer_function_field(builder, search.columns)
     f = functions_of(builder.build(), table)
     if not any(f):
+        if not builder.is_user_specified("f") and not any(map(_may_name_operations, search.columns.items())):
+            why = f"no field holds operation names: write one line per operation, as in {EXAMPLE}"
+            raise HistoryError(why, table.source.path)
         raise search.missing_field_error("the operation name", "f=NAME")
 
     named_rows = [row for row, name in enumerate(f) if name]
@@ -58,6 +62,14 @@ def infer_layout(builder: MappingBuilder, table: Table) -> None:
         _require_valid_times(table, field, rows)
     error = search.missing_field_error("the start and end times", "call=NAME,return=NAME", for_events="type=NAME")
     raise NoTimesError(error.reason, error.path)
+
+
+def _may_name_operations(column: tuple[str, Sequence[Any]]) -> bool:
+    """Whether `--fields f=NAME` could help: the field's name is not data, and it holds names, codes or calls."""
+    name, cells = column
+    values = [str(cell) for cell in cells[:SAMPLE_RECORDS] if cell is not None]
+    is_data = re.search(r"\d:\d\d|\w: \w|^(?:DEBUG|INFO|WARN)$", name)  # The first line of a log, taken for a header.
+    return bool(values) and not is_data and all(re.fullmatch(r"[\w ./:-]{1,60}(?:\(.*\))?", each) for each in values)
 
 
 def require_readable_times(builder: MappingBuilder, table: Table) -> None:

@@ -84,7 +84,7 @@ def _maps(source: Source) -> Iterator[tuple[int, dict[str, Any]]]:
         if error.start_line <= text.rstrip().count("\n"):
             raise  # The unclosed form starts on an earlier line, and has swallowed the rest of the file.
         source.truncation_error = error
-        source.warnings.append(f"the file is truncated at line {error.line}, and the rest was ignored: {error.reason}")
+        source.warnings.append(f"line {error.line}, the last, is truncated and was ignored: {error.reason}")
 
 
 def _is_op(fields: dict[str, Any]) -> bool:

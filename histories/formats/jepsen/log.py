@@ -25,18 +25,19 @@ LINE: Final = re.compile(
 _MALFORMED_LINE: Final = re.compile(
     r"(?:^|\s)(?:-?[0-9]+\s+:(?:invoke|ok|fail|info)\s+\S|\S+\t:(?:invoke|ok|fail|info)\t)"
 )
-_UNTERMINATED_VALUE: Final = re.compile(r"[^\s\])}\"]$")  # A final `12` may be the start of `123`.
 
 
 def read(path: str, data: bytes, *, for_own_model: bool = False) -> History:
-    """Parse a Jepsen log. A truncated last line is skipped with a warning. Raises `HistoryError`."""
+    """Parse a Jepsen log. Raises `HistoryError`."""
     source = Source(path, data)
-    *lines, last = source.text().split("\n")
+    lines = source.text().split("\n")
     records: dict[int, dict[str, Any]] = {}
     skipped_lines: list[int] = []
     try:
         for source.number, line in enumerate(lines, 1):
             if match := LINE.search(line):
+                if source.number == len(lines) and not match[5]:  # Jepsen always prints a value.
+                    raise HistoryError("the value is missing")
                 records[source.number] = _parse_record(*match.groups())
             elif _MALFORMED_LINE.search(line):
                 raise HistoryError("an operation must have the form `process :type :f value`")
@@ -45,17 +46,9 @@ def read(path: str, data: bytes, *, for_own_model: bool = False) -> History:
     except HistoryError as error:  # `_parse_record` gets no line number, so that it can be cached.
         raise source.error_here(error.reason) from None
 
-    # The last line has no newline, so it may be truncated.
-    with suppress(HistoryError):
-        if (match := LINE.search(last)) and match[5]:  # Group 5 is the value.
-            records[len(lines) + 1] = _parse_record(*match.groups())
-    if last.strip() and len(lines) + 1 not in records:
-        source.warnings.append(f"line {len(lines) + 1}, the last, is truncated and was ignored")
-    elif _UNTERMINATED_VALUE.search(last):
-        source.warnings.append(f"line {len(lines) + 1}, the last, has no newline: its value may be truncated")
-
     if not records:
-        raise HistoryError("found no operations of the form `process :type :f value`", path)
+        advice = "check the test's history.edn, unless the test ended during its setup"
+        raise HistoryError(f"found no operations of the form `process :type :f value`: {advice}", path)
     source.warnings += ignored_line_warnings(skipped_lines)
     # The loop assigns `source.number`, from which `Table` takes each record's line.
     table = Table(source, (record for source.number, record in records.items()), "jepsen-log")

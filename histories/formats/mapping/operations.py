@@ -17,6 +17,7 @@ from splitbrain.support.advice import spelled
 from ...event import NemesisEvent
 from ...field_mapping import OWN, FieldMapping
 from ...history import History
+from ...lost_records import with_unclosed_record
 from ...operation import BY_KEY, Value
 from ..jepsen.nemesis import faults, faults_with_ends
 from ..jepsen.value_conventions import apply_conventions, with_own_keys
@@ -31,7 +32,6 @@ from .labels import labels_of
 from .layout import layout_of
 from .retries import with_merged_retries
 from .tags import with_tags
-from .truncation import truncation_of
 from .urls import holds_urls, objects_in
 
 
@@ -115,7 +115,7 @@ def _build_history(cells: Cells) -> tuple[History, list[int]]:
     _require_pairs(cells, history)
     labels = labels_of(mapping, table, layout, columns.process, values_at(layout.invocation_rows, indices))
     history = history.with_labels(labels).with_source(process_splits=splits)
-    return history.with_source(truncation=truncation_of(mapping, table, history)), indices
+    return with_unclosed_record(history, mapping, table.source), indices
 
 
 def operation_fields(cells: Cells, clients: Sequence[int | str]) -> dict[str, Sequence[Any]]:

@@ -81,7 +81,7 @@ class Source:
         if not is_truncated:
             raise self.error_here(why) from None
         self.truncation_error = self.error_here(why)
-        self.truncated_record = _complete_fields(self.data.rstrip().rpartition(b"\n")[2])
+        self.truncated_record = complete_fields(self.data.rstrip().rpartition(b"\n")[2])
         self.warnings.append(f"line {self.number}, the last, is truncated and was ignored: {why}")
 
     def error_here(self, reason: str) -> HistoryError:
@@ -89,7 +89,7 @@ class Source:
         return HistoryError(reason, self.path, self.number)
 
 
-def _complete_fields(line: bytes) -> Record:
+def complete_fields(line: bytes) -> Record:
     """Return the fields of a truncated JSON object that a comma follows."""
     line = line[:_MAX_RECOVERED_BYTES]
     while line := line.rpartition(b",")[0]:

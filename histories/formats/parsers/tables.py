@@ -18,7 +18,7 @@ from typing import Any, Final
 
 import msgspec
 
-from ..field_names import NAMES, candidate_meanings
+from ..field_names import NAMES
 from ..vocabulary import normalize_name, words
 from .lines import UNDECODABLE, Record, Source, ignored_line_warnings
 from .times import ROUNDED
@@ -102,7 +102,6 @@ def rows(source: Source, text: str) -> Iterator[Record]:
         source.number = header_index + 1 + reader.line_num
         names = _unique_names(names, delimiter)
         parsed_cells = _CellCache(delimiter)
-        has_full_rows = None  # Whether all rows so far have every cell.
         # `source.number` is the line on which the next row starts.
         for row in reader:
             # A multi-line row may be an unclosed quote, so parse it again strictly.
@@ -116,12 +115,6 @@ def rows(source: Source, text: str) -> Iterator[Record]:
             if not is_clearly_record and _is_comment(row, len(names)):
                 comment_lines.append(source.number)
             elif is_clearly_record or (row != header and _has_record(source, row, len(names), delimiter)):
-                missing = names[len(row) :]
-                if missing and has_full_rows and _is_truncated(lines[source.number - 1], missing):
-                    source.reject_record(f"{len(row)} of {len(names)} cells", is_truncated=True)
-                    source.truncated_record = dict(zip(names, map(parsed_cells.__getitem__, cells[:-1]), strict=False))
-                    break
-                has_full_rows = has_full_rows is not False and not missing
                 record = dict(zip(names, map(parsed_cells.__getitem__, cells), strict=False))
                 record.pop("", None)
                 # Record spellings that parsing loses, because `1.10` and `1.1` may turn out to be different strings.
@@ -150,12 +143,6 @@ class _CellCache(dict[str, Any]):
         if len(self) < _CELL_CACHE_SIZE:
             self[text] = value
         return value
-
-
-def _is_truncated(line: str, missing: list[str]) -> bool:
-    """Whether a short row was cut off. A complete one may omit its last cell, such as an end time or an error."""
-    is_incomplete = len(missing) > 1 or "call" in candidate_meanings(missing[0])
-    return is_incomplete and not line.endswith(("\n", "\r"))
 
 
 def _is_comment(row: list[str], width: int) -> bool:

@@ -5,6 +5,7 @@ The package's docstring lists the stages. The `builder` collects the field mappi
 
 import re
 from functools import partial
+from itertools import groupby
 from typing import Final
 
 from msgspec.structs import replace
@@ -17,13 +18,14 @@ from ...formats.inference.builder import MappingBuilder
 from ...formats.inference.guessed_client import possible_clients
 from ...formats.vocabulary import operation
 from ...history import History
-from ...source import Truncation
+from ...lost_records import with_lost_records
+from ...source import LastLine
 from . import ambiguities, computed, fields, named_steps, uncounted
 from .calls import first_field, statements_of
 from .log import Log, first_records, read_log
 from .operations import operations_of
 from .other_fields import account_for_others
-from .sessions import transactions_of
+from .sessions import Transaction, transactions_of
 from .statement import AUTOCOMMIT_OFF, AUTOCOMMIT_ON, BEGIN, COMMIT, ENDS, STEPS, Statement
 
 _NO_ENDS: Final = "the file has no commits, so each transaction counts as committed at its last statement"
@@ -100,14 +102,23 @@ def _history(log: Log, options: Options, more: Options = NO_OPTIONS) -> History:
     # With `coarse`, equal times count as concurrent. A reason in `unjudged` rules out a valid verdict.
     empty = History(warnings=(*warnings, *map(str, mapping.questions)), coarse=True, labels=labels)
     history = empty.with_operations(operations).with_source(reading=mapping, unjudged=unchecked_reason)
-    if log.truncated_line and {_NO_ENDS, _NO_BOUNDARIES} & {*warnings}:  # The lost statement may have committed.
-        history = history.with_source(truncation=Truncation(f"line {log.truncated_line}"))
+    # Without boundaries, a lost statement may have committed.
+    shows_pending = not {_NO_ENDS, _NO_BOUNDARIES} & {*warnings} and not _has_autocommits(transactions)
+    history = history.with_source(shows_pending=shows_pending)
+    if log.truncated_line:
+        history = with_lost_records(history, LastLine(f"line {log.truncated_line}"), b"", dict)
     # The checker rereads the log to try the other choices.
     return (
         history.with_reader(partial(_history, log, options))
         if mapping.questions or mapping.possible_clients
         else history
     )
+
+
+def _has_autocommits(transactions: list[Transaction]) -> bool:
+    """Whether single statements commit between the other transactions, and not only as a setup or a final read."""
+    are_single = (len(each.statements) == 1 and each.outcome == "ok" for each in transactions)
+    return True in [is_single for is_single, _ in groupby(are_single)][1:-1]
 
 
 def _ask_about_autocommit(statements: list[Statement], builder: MappingBuilder, path: str) -> list[str]:

@@ -261,7 +261,7 @@ def test_a_truncated_end_is_ignored(loaded: Loaded) -> None:
     for text in (whole[:-5], "[" + whole[:-5]):
         history = loaded(text)
         assert [op.outcome for op in history] == ["info"]
-        assert history.warnings == ("the file is truncated at line 2, and the rest was ignored: cut off: } is missing",)
+        assert history.warnings == ("line 2, the last, is truncated and was ignored: cut off: } is missing",)
     assert len(loaded("[" + whole).warnings) == 1
     for end in range(whole.index("\n") + 2, len(whole) - 1):  # also inside a keyword or a number
         assert [op.outcome for op in loaded(whole[:end])] == ["info"]
@@ -271,14 +271,14 @@ def test_last_log_line_is_ignored_only_if_truncated(loaded: Loaded) -> None:
     log = as_log((0, "invoke", "read", None), (0, "ok", "read", 15))
     history = loaded(log.rstrip("\n"))
     assert [op.output for op in history] == [15]
-    assert history.warnings == ("line 2, the last, has no newline: its value may be truncated",)
+    assert history.warnings == ("line 2, the last, has no line break and may be truncated",)
     assert loaded(log.replace("15", "[15]").rstrip("\n")).warnings == ()
     for torn in ("15\n", "\t15\n", "\t:read\t15\n", "ok\t:read\t15\n"):
         history = loaded(log.removesuffix(torn))
         assert [op.outcome for op in history] == ["info"]
         assert len(history.warnings) == 1
     history = loaded(log.replace("15\n", "[15"))
-    assert history.warnings == ("line 2, the last, is truncated and was ignored",)
+    assert history.warnings == ("line 2, the last, is truncated and was ignored: cut off: ] is missing",)
 
 
 def test_processes_with_names(loaded: Loaded) -> None:

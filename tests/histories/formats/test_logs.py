@@ -63,7 +63,7 @@ def test_pairs_of_name_and_value(check_text: Command) -> None:
 def test_words_beside_a_record_may_say_that_it_failed(failed: str, tmp_path: Path, check_text: Command) -> None:
     for found, code in ((1, 2), (2, 0), (3, 1)):  # The words may also describe an earlier attempt.
         first, second, third = objects(found).splitlines()
-        assert check_text("\n".join((f"INFO {first}", failed.format(second), f"INFO {third}"))).exit_code == code
+        assert check_text("\n".join((f"INFO {first}", failed.format(second), f"INFO {third}\n"))).exit_code == code
         assert "=info" in str(load(tmp_path / "history").reading)
         lines = pairs(found).splitlines()
         assert check_text("\n".join((lines[0], f"{lines[1]} timed out", lines[2]))).exit_code == code
