@@ -165,7 +165,9 @@ class _Check(Struct, frozen=True):
             return self.results(source)
         from .truncated_files import confirmed_results
 
-        return confirmed_results(source, self.results, partial(self.unknown_result, source, source.reading))
+        clock = Deadline(self.budget)  # Both checks share the time.
+        unknown = partial(self.unknown_result, source, source.reading)
+        return confirmed_results(source, lambda each: replace(self, budget=clock.left()).results(each), unknown)
 
     def results(self, source: History) -> Iterator[CheckResult]:
         """Like `_results`, but `sys.exit` in a model makes the check inconclusive, as in a run."""

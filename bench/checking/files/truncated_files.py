@@ -7,6 +7,7 @@ respects real time holds for every prefix of a history, so a violation counts if
 operation can have begun.
 """
 
+import re
 from array import array
 from bisect import bisect_left
 from collections.abc import Callable, Iterator
@@ -16,6 +17,7 @@ from typing import Final
 from msgspec.structs import asdict, replace
 
 from splitbrain.checkers.consistency.levels import LINEARIZABLE
+from splitbrain.checkers.models.operation_names import listed_inputs
 from splitbrain.checkers.transactions.levels import respects_time
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.errors import HistoryError
@@ -37,11 +39,14 @@ def confirmed_results(
 ) -> Iterator[CheckResult]:
     """Yield the results of `check`, or an `unknown` one if a failure depends on the history's doubtful last line."""
     grade, results = _started(lambda: check(history))
-    if grade != "valid":
+    first = next(results) if grade == "invalid" else None
+    if first is not None:
+        results = chain([first], results)
+    if grade != "valid" and not (first and _ends_with_whole_read(first.choice)):
         other_grade, other_results = _started(lambda: check(_without_last_line(history)))
         if other_grade == "invalid":
             results = other_results
-        elif other_grade != grade:
+        elif grade == "invalid" or other_grade not in (grade, "error"):
             assert history.source.last_line is not None
             subject = f"{history.source.last_line.location} has no line break and may be truncated"
             found = "the violation" if grade == "invalid" else "the result"
@@ -62,6 +67,21 @@ def _started(check: Callable[[], Iterator[CheckResult]]) -> tuple[str, Iterator[
 def _raising(error: HistoryError) -> Iterator[CheckResult]:
     yield from ()
     raise error
+
+
+def _ends_with_whole_read(choice: CheckerChoice) -> bool:
+    """Whether a Jepsen log ends with a register's read of a number, such as 2, and no longer one begins with it.
+
+    The log has the invocation of every write, so a read of 25 would be a violation too.
+    """
+    history, model = choice.history, choice.model
+    lines = history.columns.lines if history.reading and history.reading.format == "jepsen-log" else None
+    if not lines or model is None or model.is_own or model.name not in ("register", "cas-register"):
+        return False
+    (last,) = history.at([lines[1].index(max(lines[1]))])
+    if history.initial is not None or last.f != "read" or type(last.output) is not int:
+        return False
+    return not re.search(rf"(?<![\w.]){last.output}[\w.]", repr(listed_inputs(history, {"write", "cas"})))
 
 
 def _without_last_line(history: History) -> History:

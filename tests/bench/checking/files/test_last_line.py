@@ -179,6 +179,11 @@ def test_a_whole_last_line_counts(check, name):
     assert check.history().warnings == ()
 
 
+def test_a_read_in_a_jepsen_log_is_whole_if_no_written_value_continues_it(check):
+    assert check(FORMATS["history.txt"](STALE).rstrip()).grade == "invalid"
+    assert check(FORMATS["history.txt"]([STALE[0], STALE[1] | {"value": 113}, STALE[2]]).rstrip()).grade == "unknown"
+
+
 def test_a_weaker_level_needs_no_times_to_keep_its_violation(check):
     rows = [row(0, "write", 11, 1), row(0, "write", 12, 2), row(0, "read", 11, 3), row(1, "read", 12, 4)]
     text = table("client op key value")(rows).rstrip()
