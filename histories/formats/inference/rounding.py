@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from ...field_mapping import field_option
 from ..mapping.layout import Layout, layout_of
-from ..mapping.rounding import TIMES, clients_of, rounding_of, widened
+from ..mapping.rounding import TIMES, Rounding, clients_of, rounding_of, widened
 from ..rows.table import Table
 from ..rows.time_order import in_time_order
 from .builder import MappingBuilder
@@ -25,10 +25,14 @@ def infer_rounding(builder: MappingBuilder, table: Table) -> None:
         return
     layout = layout_of(mapping, table)
     clients = clients_of(mapping, table)
-    if _order(clients, layout) == _order(clients, widened(layout, clients, rounding)):
-        return
+    if _order(clients, layout) != _order(clients, widened(layout, clients, rounding)):
+        assume_rounding(builder, rounding, len(clients))
+
+
+def assume_rounding(builder: MappingBuilder, rounding: Rounding, operation_count: int) -> None:
+    """Record a rounding that reorders events, with a question unless it is certain."""
     # `slack_ns` is the largest error. Plain integers count as nanoseconds, and so have an error of at most 1.
-    is_measured = len(clients) >= MIN_MEASURED_OPERATIONS and rounding.slack_ns > 1
+    is_measured = operation_count >= MIN_MEASURED_OPERATIONS and rounding.slack_ns > 1
     builder.assign("rounded", *rounding.fields)
     if rounding.rests_on_zeros or not (rounding.is_evident or is_measured):
         choices = {"rounded": field_option("rounded", *rounding.fields), "exact": field_option("rounded")}

@@ -7,6 +7,7 @@ But an end computed from a start and a duration has the errors of both, and may 
     recorded:  put at 10, took 1           get at 12, took 0       apparently sequential
 
 The computed end is therefore moved outwards by both resolutions, but not past the client's next operation.
+`sampled/rounding.py` does the same on columns, for large files.
 """
 
 from collections import defaultdict

@@ -62,7 +62,7 @@ def assembled(mapping: FieldMapping, excerpt: Excerpt, timeline: Timeline, selec
     templates = templates_of(mapping, excerpt, timeline, selection)
     outcomes = take_rows(array("B", map(OUTCOMES.index, templates["outcome"])), shapes)
     completed = _end_times(timeline, outcomes)
-    clients, client_names = _clients(scan, timeline, cells.fields("client"))
+    clients, client_names = clients_of(scan, timeline, cells.fields("client"))
     lines = timeline.at_invocation(scan.lines)
     keeps_process = take_rows(_keeps_process(mapping, templates["f"], templates["outcome"]), shapes)
 
@@ -133,7 +133,7 @@ def _keeps_process(mapping: FieldMapping, functions: Sequence[str], outcomes: Se
     return array("B", [is_lock or outcome != "info" for is_lock, outcome in zip(are_locks, outcomes, strict=True)])
 
 
-def _clients(scan: Scan, timeline: Timeline, fields: Sequence[str]) -> "tuple[array[int], dict[int, str]]":
+def clients_of(scan: Scan, timeline: Timeline, fields: Sequence[str]) -> "tuple[array[int], dict[int, str]]":
     """The client number of each operation, and the names of the clients that have no number in the file."""
     require(fields, "operations without clients")
     columns = [timeline.at_invocation(scan.column(field)) for field in fields]

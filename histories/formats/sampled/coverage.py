@@ -21,26 +21,25 @@ from ..inference.hints import is_negative
 from ..inference.outcome_evidence import OutcomeEvidence
 from ..mapping.cells import Cells
 from ..mapping.layout import layout_of
-from ..mapping.rounding import TIMES, evenly_spaced, rounding_of_samples
-from ..parsers.times import is_missing_time
-from ..rows.table import Table
 from ..vocabulary import READ_OPS, WRITE_OPS, is_blank, known_meaning, words
-from .excerpt import Excerpt, records_of
+from .excerpt import Excerpt
 from .scan import CellType, Scan, is_special, require
 from .timeline import Timeline
 
 _VALUE_MEANINGS: Final = ("input", "value", "output", "expected", "new")
 _SUPPORTED_MEANINGS: Final = {*_VALUE_MEANINGS} | words(
     "f type client id node key time index call return outcome error found swapped unknown source target amount fence "
-    "version versionfound none"
+    "version versionfound none duration rounded"
 )
 
 
 def require_supported(mapping: FieldMapping, excerpt: Excerpt) -> None:
-    """Durations, tags, conditions, retries and list elements such as `args.0` need the general reader."""
+    """Tags, conditions, retries and list elements such as `args.0` need the general reader."""
     for meaning, fields in mapping.fields.items():
         require(not fields or meaning in _SUPPORTED_MEANINGS, f"a field with the meaning {meaning}")
         require(excerpt.raw.keys() >= {*fields}, "a list of arguments")
+    has_interval_fields = mapping.fields.get("duration") or mapping.fields.get("rounded")
+    require(not (mapping.invocations and has_interval_fields), "events with durations or rounded times")
     require(mapping.fields.get("f"), "transactions without a name")
     names = {*excerpt.first_filled(mapping.fields["f"])}
     require(not any(" " in str(name) for name in names), "an operation name that may contain arguments")
@@ -57,22 +56,6 @@ def require_same_layout(mapping: FieldMapping, excerpt: Excerpt, timeline: Timel
         rows = excerpt.rows[invocation_row], excerpt.rows[invocation_row if completion_row is None else completion_row]
         require(rows == (timeline.invocations[index], timeline.completions[index]), "other pairs in the sample")
         require(invoked == timeline.invoked[index] or not layout.has_times, "other times in the sample")
-
-
-def require_exact_times(mapping: FieldMapping, excerpt: Excerpt, timeline: Timeline) -> None:
-    """Require that the times do not look rounded, because only the general reader widens rounded intervals."""
-    if mapping.invocations or "rounded" in mapping.fields:  # Event logs are never widened for rounding.
-        return
-    source = excerpt.scan.excerpt(excerpt.source.path, evenly_spaced(timeline.invocations))
-    table = Table(source, records_of(source, excerpt.scan))
-    fields = {meaning: mapping.fields[meaning][0] for meaning in TIMES[:2]}  # `call` and `return`
-    require(table.raw.keys() >= {*fields.values()}, "hardly any operation ends")
-    times = {
-        meaning: [time for time in table.raw[field] if not is_missing_time(time)] for meaning, field in fields.items()
-    }
-    for is_crowded in (False, True):  # Whether a client's operations overlap. The sample cannot tell.
-        rounding = rounding_of_samples(mapping, times, [*fields.values()], is_instant=False, is_crowded=is_crowded)
-        require(rounding is None, "rounded times")
 
 
 def require_one_spelling(mapping: FieldMapping, scan: Scan) -> None:

@@ -32,6 +32,7 @@ from ..vocabulary import NEMESIS, UNITS
 from . import coverage
 from .assembly import assembled
 from .excerpt import Excerpt
+from .rounding import with_inferred_rounding
 from .scan import NeedsGeneralReaderError, Scan, require
 from .selection import Selection
 from .timeline import Timeline, timeline_of
@@ -99,7 +100,7 @@ def _as_recorded(
     coverage.require_supported(builder.build(), excerpt)
     infer_spellings(builder, excerpt)
     coverage.require_one_spelling(builder.build(), scan)
-    coverage.require_exact_times(builder.build(), excerpt, timeline)
+    timeline = with_inferred_rounding(builder, excerpt, timeline)
 
     # Now that the status fields are known, extend the sample with every status, and with every relevant message.
     selection.distinguish(builder.fields_for("outcome", "error"))
@@ -134,9 +135,9 @@ def _guess_layout(path: str, format: str, head: Scan, options: Options) -> Field
 
 
 def _timestamp_units(mapping: FieldMapping) -> dict[str, int]:
-    """The nanoseconds per unit of each timestamp field. An index is scanned like a timestamp."""
+    """The nanoseconds per unit of each timestamp field. An index or a duration is scanned like a timestamp."""
     # An event has one time, and a record of a whole operation has two.
-    meanings = ("time", "index") if mapping.invocations else ("call", "return")
+    meanings = ("time", "index") if mapping.invocations else ("call", "return", "duration")
     return {
         field: UNITS[mapping.units.get(meaning, "ns")]
         for meaning in meanings

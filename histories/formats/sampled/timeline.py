@@ -12,7 +12,7 @@ If a `require` fails, the slower general reader (`mapping/layout.py`) takes over
 """
 
 from array import array
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from itertools import accumulate
 from operator import sub
 from typing import Any
@@ -30,11 +30,14 @@ from ...column_functions import (
     rows_with,
     scatter,
     take_rows,
+    time_differences,
+    time_range,
 )
 from ...columns import NO_TIME
 from ...field_mapping import FieldMapping, option_token
 from ..mapping.fault_records import client_field, is_fault_name
 from ..mapping.layout import JEPSEN_SLACK_DIVISOR
+from ..mapping.rounding import TIMES
 from ..vocabulary import CONNECT_ERROR, NEMESIS
 from .scan import ABSENT, NULL, NeedsGeneralReaderError, Scan, TimeType, require, row_numbers
 
@@ -99,6 +102,16 @@ def positions(count: int) -> "array[int]":
     return array("q", range(count))
 
 
+def negated(times: "array[int]") -> "array[int]":
+    """Return `-time` for each of the times, none of which may be missing."""
+    return time_differences(array("q", [0]) * len(times), times)
+
+
+def require_moderate_times(*columns: "array[int]") -> None:
+    """Require times of at most 2**62 ns (the year 2116) in either direction, so that a sum of two cannot overflow."""
+    require(all(abs(time) < 2**62 for column in columns for time in time_range(column)), "a missing or a huge time")
+
+
 def _without_faults(scan: Scan, mapping: FieldMapping, names: "array[int]", has_name: "array[int]") -> "array[int]":
     """For each record, whether it is an operation. This mirrors `fault_records.fault_rows`."""
     is_operation = has_name[:]
@@ -109,16 +122,42 @@ def _without_faults(scan: Scan, mapping: FieldMapping, names: "array[int]", has_
 
 
 def _operation_timeline(scan: Scan, mapping: FieldMapping, is_operation: "array[int]") -> Timeline:
-    calls = mapping.fields.get("call", ())
-    ends = mapping.fields.get("return", ())
-    require(len(calls) == len(ends) == 1, "no single fields for the start and the end")
+    fields = {meaning: mapping.fields[meaning] for meaning in TIMES if mapping.fields.get(meaning)}
+    require([*map(len, fields.values())] == [1, 1], "not exactly two fields for the start, the end and the duration")
     rows, other_rows = rows_with(is_operation, {True}), rows_with(is_operation, {False})
-    columns = scan.times[calls[0]], scan.times[ends[0]], scan.cells[ends[0]]
-    invoked, completed, end_types = (take_rows(column, rows) if other_rows else column for column in columns)
-    if zero_ends := rows_with(end_types, {TimeType.ZERO}):  # An end of 0 after a later start means no end.
+
+    def of_operations(columns: "Mapping[str, array[int]]", meaning: str) -> "array[int]":
+        column = columns[fields[meaning][0]]
+        return take_rows(column, rows) if other_rows else column
+
+    times = {meaning: of_operations(scan.times, meaning) for meaning in fields}
+    if "duration" in times:
+        invoked, completed = _intervals_from_durations(times, of_operations(scan.cells, "duration"))
+        return Timeline(rows, rows, invoked, completed, array("i"), other_rows)
+    invoked, completed = times["call"], times["return"]
+    # An end of 0 after a later start means no end.
+    if zero_ends := rows_with(of_operations(scan.cells, "return"), {TimeType.ZERO}):
         completed = completed[:]
         scatter(completed, zero_ends, array("q", [NO_TIME if invoked[index] > 0 else 0 for index in zero_ends]))
     return Timeline(rows, rows, invoked, completed, array("i"), other_rows)
+
+
+def _intervals_from_durations(
+    times: "Mapping[str, array[int]]", duration_types: "array[int]"
+) -> "tuple[array[int], array[int]]":
+    """Return the starts and the ends. `times` has the durations, and either the calls or the returns."""
+    endless = rows_with(duration_types, {TimeType.MISSING, TimeType.NEVER})
+    durations = times["duration"][:]
+    scatter(durations, endless, 0)
+    recorded = times["call" if "call" in times else "return"]
+    require(time_range(durations)[0] >= 0 and TimeType.DATE not in distinct(duration_types), "an invalid duration")
+    require_moderate_times(recorded, durations)  # This also rules out a missing time.
+    if "return" in times:
+        require(not endless, "an operation without a start")
+        return time_differences(recorded, durations), recorded
+    completed = time_differences(recorded, negated(durations))
+    scatter(completed, endless, NO_TIME)
+    return recorded, completed
 
 
 def _event_timeline(

@@ -12,17 +12,17 @@ from late_mutations import mutate_late_record, use_small_samples
 from notations import generate_file
 
 import splitbrain
-from splitbrain import History, HistoryError
+from splitbrain import HistoryError
 from splitbrain.histories import general_reader
 from splitbrain.histories._native import NATIVE
 from splitbrain.histories.field_mapping import NO_OPTIONS, OWN_MODEL, Options, parse
-from splitbrain.histories.formats.detect import detect, records_in
-from splitbrain.histories.formats.inference.infer import infer
-from splitbrain.histories.formats.mapping.apply import apply
+from splitbrain.histories.formats.detect import detect
 from splitbrain.histories.formats.parsers.times import nanoseconds
 
 if not NATIVE:
     pytest.skip("the sampled reader needs native code", allow_module_level=True)
+
+from sampled_reading import facts, is_read_alike
 
 from splitbrain.histories.formats.sampled import reader
 from splitbrain.histories.formats.sampled.scan import NeedsGeneralReaderError, Scan
@@ -77,27 +77,6 @@ SYNTAXES = (notations.json_lines, notations.json_array, notations.table)
 @pytest.fixture
 def small_samples(monkeypatch: pytest.MonkeyPatch) -> None:
     use_small_samples(monkeypatch)
-
-
-def facts(history: History) -> list[object]:
-    """`repr` tells 1 from true."""
-    about = history.reading, history.warnings, history.labels, history.coarse, history.nemesis, history.initial
-    return [*about, history.columns.lines, *map(repr, history)]
-
-
-def is_read_alike(data: bytes, options: Options = NO_OPTIONS) -> bool:
-    """Whether the sampled reader takes the file. If it does, the general reader must agree."""
-    try:
-        format = detect("file", data)
-    except HistoryError:
-        return False
-    sampled = reader.try_read("file", data, format, options)
-    if sampled is not None:
-        table = records_in("file", data, format, options, native=False)
-        if isinstance(table, History):  # The fixed mapping applies.
-            sampled = apply(infer(sampled, options), sampled)
-        assert facts(sampled) == facts(apply(infer(table, options), table))
-    return sampled is not None
 
 
 def generated(layout: Callable, kind: str = "kv", size: int = 250, seed: int = 1) -> list[dict]:
