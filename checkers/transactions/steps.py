@@ -9,6 +9,7 @@ isolation level can be shown to hold.
 into `columns.values`. An *open read* is one that several writes could explain.
 """
 
+from array import array
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, cast
@@ -16,6 +17,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 from msgspec.structs import replace
 
 from splitbrain.errors import OperationError
+from splitbrain.histories.column_functions import first_overlap
 from splitbrain.histories.columns import NEVER, OUTCOMES, Columns
 from splitbrain.histories.history import History
 from splitbrain.histories.initial import values_by_key
@@ -34,7 +36,7 @@ from splitbrain.histories.transactions.columns import (
     Transactions,
 )
 from splitbrain.histories.transactions.open_reads import AmbiguousRead
-from splitbrain.histories.transactions.step_lists import QUERIES, STEPS, are_steps
+from splitbrain.histories.transactions.step_lists import QUERIES, STEPS, are_steps, has_lazy_steps
 
 from ..models.values import canonical, format_model_value
 from ..signatures import Shape, Signature, Signatures
@@ -74,12 +76,30 @@ def transactions_of(history: History, spent: Callable[[], bool] = lambda: False)
     Raises HistoryError for a transaction that is not a list of steps, and TooLongError once `spent()`.
     """
     known = vars(history).get("transactions")  # Set if the loader built the columns directly.
-    return known if isinstance(known, Transactions) else _assembled(history, spent, phantoms=True)
+    if isinstance(known, Transactions):
+        return known
+    return _assembled_natively(history) or _assembled(history, spent, phantoms=True)
 
 
 def with_open_reads(history: History) -> Transactions:
     """Like `transactions_of`, but turn reads of repeated register values into open reads."""
     return _assembled(history, lambda: False, phantoms=True, expanded=True)
+
+
+def _assembled_natively(history: History) -> Transactions | None:
+    """Return the result of `_assembled` if the loader left the steps undecoded and they are plain, or else None."""
+    if history.initial is not None or not has_lazy_steps(history) or not history.is_whole:
+        return None
+    from splitbrain.histories.transactions.reader import from_columns
+
+    columns = history.columns
+    calls, returns = overlapping_positions(columns) if history.coarse else (columns.call, columns.return_)
+    transactions = from_columns(columns, array("i", calls), array("i", returns))
+    if transactions is None:
+        return None
+    has_overlap = first_overlap(columns.process, columns.call, columns.return_) is not None
+    unawaited = frozenset(_unawaited(columns, transactions.rows) if has_overlap else ())
+    return replace(transactions, coarse=history.coarse, unawaited=unawaited)
 
 
 def _assembled(history: History, spent: Callable[[], bool], *, phantoms: bool, expanded: bool = False) -> Transactions:

@@ -42,6 +42,9 @@ def times_rise(call: array[int], invoked: array[int], return_: array[int], compl
 def scatter(column: array[int], rows: array[int], cells: array[int], /) -> None: ...
 def compare(left: array[int], right: array[int], /) -> bytes: ...
 
+# The number of steps (type `i`) in each of these JSON values (`q`), or 0 if it is not a plain step list.
+def count_steps(text: bytes, starts: array[int], sizes: array[int], /) -> array[int]: ...
+
 # For formats/sampled/, which names the results. They are None if the file is not plain.
 def scan_records(
     data: bytes, delimiter: str, units: dict[str, int], max_records: int, is_edn: bool, threads: int, /

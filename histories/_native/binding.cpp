@@ -16,6 +16,7 @@
 #include "passes.hpp"
 #include "records.hpp"
 #include "scanned.hpp"
+#include "step_lists.hpp"
 #include "time_columns.hpp"
 
 namespace {
@@ -531,6 +532,22 @@ PyObject* cells_as_json(PyObject*, PyObject* arguments) {
     });
 }
 
+// Takes a text, and the offsets and the lengths of some JSON values in it.
+PyObject* count_steps(PyObject*, PyObject* arguments) {
+    const char* bytes;
+    Py_ssize_t size;
+    PyObject* objects[2];
+    if (!PyArg_ParseTuple(arguments, "y#OO", &bytes, &size, &objects[0], &objects[1])) return nullptr;
+    return guarded([&] {
+        const Column<uint64_t> starts(objects[0]), sizes(objects[1]);
+        const Text text(bytes, static_cast<size_t>(size));
+        std::vector<int32_t> counts(common_length(starts, sizes));
+        for (size_t i = 0; i < counts.size(); ++i)
+            counts[i] = StepList::count_steps(text.substr(starts.data()[i], sizes.data()[i]));
+        return move_to_array(counts).release();
+    });
+}
+
 // Pairs each completion with the latest invocation of the same owner: a client, or an operation id.
 PyObject* pair_events(PyObject*, PyObject* arguments) {
     PyObject* objects[3];
@@ -568,6 +585,7 @@ PyObject* order_operations(PyObject*, PyObject* arguments) {
 PyMethodDef methods[] = {
     {"scan_records", scan_records, METH_VARARGS, "Split JSON, EDN or CSV records into one column per field."},
     {"cells_as_json", cells_as_json, METH_VARARGS, "Some scanned cells as a JSON list."},
+    {"count_steps", count_steps, METH_VARARGS, "The number of plain steps in each of some JSON values."},
     {"pair_events", pair_events, METH_VARARGS, "Pair invocations with their completions."},
     {"order_operations", order_operations, METH_VARARGS,
      "Order operations by their times, and assign their processes."},

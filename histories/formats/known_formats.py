@@ -15,7 +15,7 @@ mapping, and its `fields["none"]` lists the extra fields.
 from array import array
 from collections.abc import Container, Iterable, Sequence
 from contextlib import suppress
-from itertools import chain, compress
+from itertools import chain, compress, count
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import msgspec
@@ -35,6 +35,7 @@ from ..value import to_value
 from .error_texts import hints_at_missing, is_silent_on_key
 from .parsers.lines import Record, connect_error_warnings
 from .rows import plain
+from .rows.lazy_values import lazily_decoded
 from .rows.numbering import recoded
 from .vocabulary import NEMESIS, READ_OPS, UNITS, operation
 
@@ -185,9 +186,9 @@ def _from_json_lines(native_result: Any, data: bytes, format: str) -> tuple[Hist
     # `usage_flags` is nonzero for each value that is a name, a node or an error. `unconnected` counts `connect-error`
     # lines. `coarse` is set if no total order can express the equal timestamps. For the rest, see `_NativeJepsen`.
     raw, usage_flags, after_unknown, while_open, unconnected, coarse, continued = native_result
-    columns = _normalized(plain.to_columns(raw), after_unknown)
+    columns = _normalized(plain.to_columns(raw, lazily_decoded if format == "paired" else None), after_unknown)
     nemesis_lines = plain.other_lines(data, raw)
-    flagged_values = [*compress(zip(usage_flags, columns.values, strict=False), usage_flags)]
+    flagged_values = [(usage_flags[number], columns.values[number]) for number in compress(count(), usage_flags)]
     names_are_strings = all(isinstance(value, str | None) or flags == _NODE for flags, value in flagged_values)
     if not names_are_strings or "" in columns.functions:
         return None

@@ -78,7 +78,8 @@ def _may_have_statements(begin: bytes) -> bool:
     # An operation named `txn` is a whole transaction, so it must not count as the word `tx`.
     text = begin.lower()
     if contains_any(text, b"txn"):
-        text = text.replace(b":f :txn", b"").replace(b'"f":"txn"', b"").replace(b'"f": "txn"', b"")
+        for field in (b":f :txn", b'"f":"txn"', b'"f": "txn"', b'"op":"txn"', b'"op": "txn"'):
+            text = text.replace(field, b"")
     words = (b"begin", b"commit", b"rollback", b"abort", b"tx", b"trx", b"xid", b"xact", b"transaction")
     sql = (b"select ", b"insert into", b"update ", b"delete from")
     return contains_any(text, *words, *sql) and not text.startswith(b'{"format":"splitbrain"')

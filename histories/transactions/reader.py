@@ -1,7 +1,8 @@
 """Reads transactions from the text of a file directly into columns, with native code.
 
 It takes plain files as Splitbrain, Jepsen and elle-cli write them: keys and values are integers or names, and events
-are in order. All other files go to `general_reader`, which reads more forms and reports errors.
+are in order. All other files go to `general_reader`, which reads more forms and reports errors. If it leaves
+the steps undecoded, `from_columns` converts them with the same native code.
 """
 
 import re
@@ -10,12 +11,17 @@ from collections.abc import Sequence
 from itertools import accumulate
 from typing import Any, Final, cast
 
+from msgspec.structs import replace
+
 from splitbrain.support import native
 
+from ..column_functions import GREATER, compare_columns, rows_by_time, rows_with, scatter, take_rows
+from ..columns import NEVER, Columns
 from ..formats.detect import is_edn
+from ..formats.rows.lazy_values import LazyValues
 from ..formats.rows.plain import NOT_PLAIN
 from ..operation import Value
-from .columns import Step, Transactions
+from .columns import FAIL, INFO, OK, Step, Transactions
 from .envelopes import envelopes_in_text
 from .problems import Problem
 
@@ -62,6 +68,41 @@ def read(data: bytes) -> Transactions | None:
     return None if transactions is None or Problem.AMBIGUOUS in transactions.odd[::3] else transactions
 
 
+def from_columns(columns: Columns, calls: "array[int]", returns: "array[int]") -> Transactions | None:
+    """Convert a loaded history without initial values. `calls` and `returns` are the positions of its events.
+
+    Return None unless all operations are transactions with undecoded steps and unique writes, and exactly the committed
+    ones have responses. The result then equals that of `assembly.py`, apart from `coarse` and `unawaited`.
+    """
+    values = columns.values
+    committed, others = rows_with(columns.outcome, {OK}), rows_with(columns.outcome, {FAIL, INFO})
+    if not NATIVE or not isinstance(values, LazyValues):
+        return None
+    if columns.functions != {"txn"} or any(take_rows(columns.output, others)):
+        return None
+    step_ids = columns.output[:]
+    scatter(step_ids, others, take_rows(columns.input, others))
+    requested, recorded = (take_rows(values.step_counts, ids) for ids in (columns.input, step_ids))
+    if rows_with(requested, {0}) or GREATER in compare_columns(requested, recorded):  # A response may omit steps.
+        return None
+
+    # The committed transactions are stored first, in the order of their responses.
+    order = take_rows(committed, rows_by_time(array("q", take_rows(returns, committed)))) + others
+    starts = take_rows(values.starts, step_ids)
+    native_result = _plain.read_step_lists(values.text, starts.tobytes(), columns.outcome.tobytes(), order.tobytes())
+    if not native_result:
+        return None
+    returns = returns[:]
+    scatter(returns, rows_with(columns.outcome, {INFO}), NEVER)
+    return replace(
+        _transactions(native_result, values.text),
+        process=columns.process,
+        call=calls,
+        return_=returns,
+        steps_of=lambda t: cast("Sequence[Step]", values[step_ids[t]]),
+    )
+
+
 def _read(data: bytes) -> Transactions | None:
     if ours := _OURS.match(data):
         return _in_text("ours", data, ours.end())
@@ -71,12 +112,17 @@ def _read(data: bytes) -> Transactions | None:
 
 
 def _in_text(notation: str, data: bytes, begin: int) -> Transactions | None:
-    """Run the native reader. Steps, keys and values are decoded lazily from their byte ranges in `data`."""
     native_result = getattr(_plain, f"read_{notation}")(data, begin)
     if not native_result:
         return None
-    *raw_columns, steps, names, elements, values, (*envelope_columns, has_times) = native_result
+    *envelope_columns, has_times = native_result[-1]
     envelopes = envelopes_in_text(notation, data, envelope_columns, has_times=has_times)  # Times, nodes and errors.
+    return replace(_transactions(native_result, data), envelopes=envelopes)
+
+
+def _transactions(native_result: Sequence[Any], data: bytes) -> Transactions:
+    """Wrap the native columns. Steps, keys and values are decoded lazily from their byte ranges in `data`."""
+    *raw_columns, steps, names, elements, values, _ = native_result
     # Flat (begin, end) offsets of each transaction's steps, key's name, list's longest read and register value.
     step_spans, name_spans, list_spans, value_spans = (array("q", raw) for raw in (steps, names, elements, values))
     columns: dict[str, Any] = {
@@ -104,7 +150,6 @@ def _in_text(notation: str, data: bytes, begin: int) -> Transactions | None:
         key_named=lambda k: decode(name_spans, k),
         elements_of=elements_of,
         rows=range(len(columns["process"])),
-        envelopes=envelopes,
     )
 
 

@@ -2,6 +2,8 @@
 
 from typing import Final
 
+from ..column_functions import take_rows
+from ..formats.rows.lazy_values import LazyValues
 from ..history import History
 from ..operation import Value
 from .columns import APPEND, DELETE, EXISTS, IF_EMPTY, READS, SCAN, WRITES
@@ -26,9 +28,16 @@ def are_steps(value: Value) -> bool:
     )
 
 
+def has_lazy_steps(history: History) -> bool:
+    """Whether every input is a step list that the loader has validated without decoding it."""
+    columns = history.columns
+    values = columns.values
+    return isinstance(values, LazyValues) and all(take_rows(values.step_counts, columns.input))
+
+
 def are_transactions(history: History) -> bool:
     """Whether the operations of a history are transactions, and nothing else."""
-    if "transactions" in vars(history):
+    if "transactions" in vars(history) or has_lazy_steps(history):
         return True
     columns = history.columns
     # A sample rejects most other histories quickly. Empty lists alone do not count as transactions.

@@ -38,7 +38,7 @@ _Record = dict[str, Any]
 
 def with_steps(data: bytes) -> bytes | None:
     """Rewrite JSON transactions as JSON Lines for the general reader. Return None if no rewriting applies."""
-    if not _may_hold_steps(data):
+    if not _may_hold_steps(data) or _begins_with_usual_records(data):
         return None
     if not re.search(rb"\[\s*\{", data) and re.search(rb'"type"\s*:\s*"(?:invoke|ok)"', data[:1000]):
         return None  # Elle's events need no rewriting.
@@ -80,6 +80,23 @@ def _may_hold_steps(data: bytes) -> bool:
     if first_list >= 0 and re.compile(rb"\[\s*[\[{]").search(data, first_list):
         return True
     return re.search(rb"(?i)(?:read|write)[ _-]?s", data[:BEGINNING_BYTES]) is not None
+
+
+def _begins_with_usual_records(data: bytes) -> bool:
+    """Whether the first lines have a `txn` with steps as its input and output, and nothing that needs rewriting.
+
+    The manual asks for this form. Rewriting would replace both fields, so the rest of the file need not be parsed.
+    """
+    try:
+        records = [*_lines(data[: data.find(b"\n", BEGINNING_BYTES) + 1 or None])]
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+        return False
+    has_both = any(_has_steps_as("input", record) and _has_steps_as("output", record) for record in records)
+    return has_both and not any(_holds_steps(record, *field) for record in records for field in record.items())
+
+
+def _has_steps_as(meaning: str, record: _Record) -> bool:
+    return "txn" in record.values() and any(_steps(record[name]) for name in fields_suggesting(meaning, record))
 
 
 def _lines(data: bytes) -> Iterator[_Record]:

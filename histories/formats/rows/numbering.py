@@ -37,9 +37,11 @@ def recoded(columns: Columns, name: str, convert: Callable[..., Any], *sources: 
     row_groups, first_rows = group_equal_rows(*(getattr(columns, source) for source in sources or [name]))
     converted = [*map(convert, *(_values(columns, source, first_rows) for source in sources or [name]))]
     index_by_group = take_rows(getattr(columns, name), first_rows)
-    values = [*columns.values]
     # Only the groups for which `convert` returned a different object need a new index.
-    changed = [*compress(count(), map(is_not, converted, map(values.__getitem__, index_by_group)))]
+    changed = [*compress(count(), map(is_not, converted, map(columns.values.__getitem__, index_by_group)))]
+    if not changed and not sources:
+        return columns
+    values = [*columns.values]
     for group, number in zip(
         changed, intern_values([*map(converted.__getitem__, changed)], values, {None: 0}), strict=True
     ):

@@ -5,7 +5,7 @@ record by record in Python, so errors are reported in one place.
 """
 
 from array import array
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import Any, Final
 
@@ -51,11 +51,11 @@ def read_ours(data: bytes, begin: int) -> tuple[Columns, list[bytes]] | None:
     return None
 
 
-def to_columns(raw: Sequence[Any]) -> Columns:
-    """Build `Columns` from the native reader's raw arrays. Raises one of `NOT_PLAIN`."""
+def to_columns(raw: Sequence[Any], decode: Callable[[bytes], Sequence[Any]] | None = None) -> Columns:
+    """Build `Columns` from the native reader's raw arrays. `decode` replaces `decoded_values`. Raises `NOT_PLAIN`."""
     # `raw` has the columns in the field order of `Columns`, then the byte ranges of the other lines, and then all
     # values as a JSON list.
-    fields: list[Any] = [*raw[:-2], decoded_values(raw[-1])]
+    fields: list[Any] = [*raw[:-2], (decode or decoded_values)(raw[-1])]
     return Columns(*fields)
 
 

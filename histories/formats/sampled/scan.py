@@ -19,13 +19,14 @@ from typing import Any, Final
 from splitbrain.support.threads import reader_threads
 
 from ..._native import _reader
-from ...column_functions import group_equal_rows, rows_with, scatter, take_rows
+from ...column_functions import distinct, filter_rows, group_equal_rows, rows_with, scatter, take_rows
 from ...value import to_value
 from ..detect import is_edn
 from ..parsers import edn
 from ..parsers.forms import value_of
 from ..parsers.records import Records
 from ..parsers.tables import cell_of
+from ..rows.lazy_values import LazyValues, mentions_transactions
 from ..rows.plain import decoded_values
 from ..vocabulary import is_blank
 
@@ -54,6 +55,8 @@ class CellType(IntEnum):
     INTEGER = 1
     DECIMAL = 2
     STRING = 3
+    STEPS = 4
+    """A plain step list (see `rows/lazy_values.py`). The scanner itself reports it as irregular."""
 
 
 class TimeType(IntEnum):
@@ -95,6 +98,20 @@ class Scan:
         self.times = {name.decode(): times for name, (_, times), _ in fields if times}
         self.extreme_rows = [row for _, (_, times), extremes in fields if times for row in extremes]
         require(self.lines and self.times.keys() == units.keys(), "no records, or a renamed timestamp field")
+        self._step_counts = array("i", [0]) * len(self.types)
+        if not delimiter and not self.is_edn and mentions_transactions(data):
+            self._find_step_lists()
+
+    def _find_step_lists(self) -> None:
+        cells = rows_with(self.types, {CellType.IRREGULAR})
+        counts = _reader.count_steps(self.data, *self._locations(cells))
+        scatter(self._step_counts, cells, counts)
+        scatter(self.types, filter_rows(cells, self._step_counts, distinct(counts) - {0}), CellType.STEPS)
+
+    def _locations(self, cells: "array[int]") -> "tuple[array[int], array[int]]":
+        """Return the offsets and the lengths of these cells' texts."""
+        spans = array("q", self._spans)
+        return take_rows(spans[::2], cells), take_rows(spans[1::2], cells)
 
     def __len__(self) -> int:
         return len(self.lines)
@@ -132,6 +149,16 @@ class Scan:
             values[index] = self._irregular_values[cells[index]]
         return values
 
+    def value_table(self, cells: "array[int]", more: list[Any]) -> Sequence[Any]:
+        """Return the `values` of these cells, followed by `more`. Step lists are decoded only when they are used."""
+        if CellType.STEPS not in self.types.tobytes():
+            values = self.values(cells)
+            values += more
+            return values
+        others = self.values(filter_rows(cells, self._step_counts, {0})) + more
+        padded = cells + array("i", [NULL]) * len(more)
+        return LazyValues(self.data, *self._locations(padded), take_rows(self._step_counts, padded), others)
+
     @cached_property
     def _irregular_values(self) -> dict[int, Any]:
         cells = rows_with(self.types, {CellType.IRREGULAR})
@@ -156,7 +183,7 @@ class Scan:
     def merge_equal_values(self, column: "array[int]") -> "array[int]":
         """Return the column with one cell number for equal values, such as `1` and `1.0`, and with ABSENT for null."""
         cell_types = take_rows(self.types, column)
-        if not rows_with(cell_types, {CellType.IRREGULAR, CellType.DECIMAL}):
+        if not rows_with(cell_types, {CellType.IRREGULAR, CellType.DECIMAL, CellType.STEPS}):
             return column  # Plain integers and strings have only one spelling.
 
         row_groups, first_rows = group_equal_rows(column)
@@ -170,16 +197,22 @@ class Scan:
         """A category number for each cell number.
 
         The field mapping treats the cells of one category alike, except as names or statuses. For example, 7 and 8
-        share a category, but 0 has its own, because it may mean false. A regular cell's category is its `CellType`.
+        share a category, but 0 has its own, because it may mean false. A regular scalar's category is its `CellType`.
         """
         irregular_cells = rows_with(self.types, {CellType.IRREGULAR})
         keys = map(_category, irregular_cells, self._irregular_values.values())
         number_by_key: dict[object, int] = {int: CellType.INTEGER, float: CellType.DECIMAL, str: CellType.STRING}
-        # New categories are numbered from 4, after the members of `CellType`.
+        # New categories are numbered from 4, after these three.
         irregular_categories = [number_by_key.setdefault(key, len(number_by_key) + 1) for key in keys]
+        # Step lists have the category of any other list of so many lists.
+        step_cells = rows_with(self.types, {CellType.STEPS})
+        step_counts = take_rows(self._step_counts, step_cells)
+        step_keys = (_list_category(tuple, tuple, n) for n in range(max(distinct(step_counts), default=-1) + 1))
+        category_by_count = [number_by_key.setdefault(key, len(number_by_key) + 1) for key in step_keys]
         require(len(number_by_key) < _MAX_CATEGORIES, "too many kinds of values")
         categories = self.types[:]
         scatter(categories, irregular_cells, array("B", irregular_categories))
+        scatter(categories, step_cells, take_rows(array("B", category_by_count), step_counts))
         return categories
 
 
@@ -202,7 +235,11 @@ def _category(cell: int, value: Any) -> object:
     """Return a key that is equal for the irregular cells of one category."""
     if type(value) is tuple and value:
         is_variant = value[0] in ("ok", "error")  # An Erlang result, such as `["ok", 5]`.
-        return is_variant, type(value[0]), type(value[-1]), min(len(value), _MAX_DISTINGUISHED_LENGTH)
+        return _list_category(type(value[0]), type(value[-1]), len(value), is_variant=is_variant)
     if is_special(value):
         return cell
     return "record" if may_hold_record(value) else type(value)
+
+
+def _list_category(first: type, last: type, length: int, *, is_variant: bool = False) -> object:
+    return is_variant, first, last, min(length, _MAX_DISTINGUISHED_LENGTH)

@@ -81,7 +81,7 @@ def fill_templates(
     scan: Scan,
     invocations: "array[int]",
     completions: "array[int]",
-) -> "tuple[dict[str, array[int]], list[Value]]":
+) -> "tuple[dict[str, array[int]], Sequence[Value]]":
     """Return the `VALUE_COLUMNS` of the operations with these shapes and rows, and the value table that they index."""
     filler = _Filler(scan, shapes, invocations, completions)
     filled = [name for name in VALUE_COLUMNS if any(template is not None for template in templates[name])]
@@ -95,8 +95,7 @@ def fill_templates(
     renumbered = array("i", [0]) * len(is_used)
     scatter(renumbered, used, row_numbers(len(used)))
     scanned = bisect_left(used, len(scan.types))
-    values = scan.values(used[:scanned])
-    values += map(filler.values.__getitem__, used[scanned:])
+    values = scan.value_table(used[:scanned], [*map(filler.values.__getitem__, used[scanned:])])
     nulls = {name: array("i", [0]) * len(shapes) for name in VALUE_COLUMNS if name not in filled}
     return nulls | {name: take_rows(renumbered, columns.pop(name)) for name in filled}, values
 

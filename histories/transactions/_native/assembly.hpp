@@ -144,6 +144,16 @@ public:
         return closing_bracket;
     }
 
+    // Whether no value is written to a key twice, apart from failed transactions. Call this before `finish`.
+    bool are_writes_unique() const {
+        std::vector<std::pair<int32_t, int32_t>> writes;  // (value id, key)
+        for (const int32_t t : storage_order)
+            for (int32_t step = steps_begin[t]; step < steps_end[t]; ++step)
+                if (kind[step] == write && outcome[t] != fail) writes.emplace_back(version[step], key[step]);
+        std::sort(writes.begin(), writes.end());
+        return std::adjacent_find(writes.begin(), writes.end()) == writes.end();
+    }
+
     // Determines the writer of each version. Call this after adding all steps.
     void finish() {
         const auto keys = static_cast<int32_t>(key_states_.size());

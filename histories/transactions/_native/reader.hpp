@@ -83,6 +83,21 @@ public:
         builder.finish();
     }
 
+    // Reads only the steps of a history that was loaded in another way, in this order of transactions. `starts` has the
+    // offset of each transaction's steps. The caller has the processes and the positions of the events.
+    void read_step_lists(ArrayView<int64_t> starts, ArrayView<uint8_t> outcomes, ArrayView<int32_t> order,
+                         const std::function<void()>& check_signals) {
+        for (const uint8_t outcome : outcomes) builder.outcome[builder.add_transaction(0, 0, {})] = outcome;
+        for (const int32_t t : order) {
+            require(static_cast<size_t>(t) < std::min(starts.size, outcomes.size) &&
+                    static_cast<uint64_t>(starts[t]) < data_.size());
+            read_steps(t, starts[t]);
+            if (++event_count_ % events_per_signal_check == 0) check_signals();
+        }
+        require(builder.are_writes_unique());
+        builder.finish();
+    }
+
 private:
     static constexpr bool is_edn = notation == Notation::edn, is_splitbrain = notation == Notation::splitbrain;
     static constexpr int events_per_signal_check = 100000;

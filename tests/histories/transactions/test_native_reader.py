@@ -1,30 +1,18 @@
 """Transactions that are read straight from the text of a file are those of its history."""
 
-from collections.abc import Iterable
 from pathlib import Path
 from random import Random
 
 import pytest
 from oracles.every_order import history_of, tiny
+from same_transactions import assert_same_transactions
 
-from splitbrain.checkers.transactions import Transactions, judge, transactions_of
+from splitbrain.checkers.transactions import judge, transactions_of
 from splitbrain.histories import general_reader, store
 from splitbrain.histories.history import History
 from splitbrain.histories.transactions.reader import NATIVE, read
 
 pytestmark = pytest.mark.skipif(not NATIVE, reason="there is no native code here")
-
-
-def assert_same_transactions(one: Transactions, other: Transactions) -> None:
-    """Both have the same columns, and the same texts behind them."""
-    names = [name for name in one.__struct_fields__ if isinstance(getattr(one, name), Iterable)]
-    for name in names:
-        assert list(getattr(one, name)) == list(getattr(other, name)), name
-    for t in range(len(one)):
-        assert [tuple(step) for step in one.steps_of(t)] == [tuple(step) for step in other.steps_of(t)]
-    for k in range(len(one.ordered)):
-        assert one.key_named(k) == other.key_named(k)
-        assert list(one.elements_of(k)) == list(other.elements_of(k))
 
 
 def saved_bytes(history: History, path: Path) -> bytes:
