@@ -1,6 +1,7 @@
 """Finds an operation's line number. Some fast readers do not record lines, so the file is reread."""
 
 import os
+from array import array
 from collections.abc import Sequence
 from functools import cached_property
 from typing import Final
@@ -8,6 +9,7 @@ from typing import Final
 from splitbrain.errors import HistoryError
 
 from . import files
+from .column_functions import rows_with
 from .field_mapping import Options
 from .general_reader import read_by_sample
 from .history import History
@@ -41,7 +43,8 @@ class LineNumbers:
     def of_response(self, index: int) -> int | None:
         """Return the line of an operation's response, unless it is shared, as by all records nested in one object."""
         line = self.of(index, completion=True)
-        return line if line and self._column(completion=True).count(line) == 1 else None
+        # `array.count` would create a Python integer for each operation.
+        return line if line and len(rows_with(array("i", self._column(completion=True)), {line})) == 1 else None
 
     def _column(self, *, completion: bool) -> Sequence[int]:
         if not self.history.source.has_original_lines:
