@@ -12,8 +12,13 @@ from io import BufferedReader, BytesIO, FileIO
 from typing import IO, Any, Final
 
 from splitbrain.errors import HistoryError
+from splitbrain.support.threads import reader_threads
 
 from . import archives, etcd_report
+from ._native import NATIVE
+
+if NATIVE:
+    from ._native import _reader
 
 STDIN: Final = "-"
 """The path that stands for standard input."""
@@ -106,10 +111,8 @@ def _read_decompressed(file: IO[bytes], size: int, archive_size: int | None = No
     if archive_size is None and isinstance(file, BufferedReader) and _is_uncompressed(file.peek(_MAX_MAGIC_BYTES)):
         raw = file.raw
         if size < 0 and isinstance(raw, FileIO) and raw.seekable():
-            _require_size(os.fstat(raw.fileno()).st_size)
             # Bypass the buffered reader, which would copy the whole file to prepend the peeked bytes.
-            raw.seek(file.tell())
-            return raw.readall()
+            return _read_to_end(raw, file.tell())
 
     header = file.read(_MAX_MAGIC_BYTES)
     stream = _PrefixedStream(header, file)
@@ -127,6 +130,16 @@ def _read_decompressed(file: IO[bytes], size: int, archive_size: int | None = No
         raise HistoryError("the compressed file is truncated: copy it again") from None
     except Exception as error:  # Each decompressor has its own exception types.
         raise HistoryError(f"the compressed file is damaged: {error}") from None
+
+
+def _read_to_end(file: FileIO, offset: int) -> bytes:
+    """Read an uncompressed file from this offset on. The command line reads a large file on several threads."""
+    size = os.fstat(file.fileno()).st_size
+    _require_size(size)
+    threads = reader_threads(size) if NATIVE and not offset else 1
+    data = (_reader.read_large_file(file.fileno(), size, threads) if threads > 1 else None) or b""
+    file.seek(offset + len(data))
+    return data + file.readall()  # The file may have grown. Adding an empty part copies nothing.
 
 
 def _read_within_limits(read_chunk: Callable[[int], bytes], size: int, compressed_size: Callable[[], int]) -> bytes:

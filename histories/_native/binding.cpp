@@ -13,6 +13,7 @@
 #include "edn_records.hpp"
 #include "foreign.hpp"
 #include "jepsen.hpp"
+#include "large_files.hpp"
 #include "ours.hpp"
 #include "passes.hpp"
 #include "records.hpp"
@@ -455,7 +456,24 @@ PyObject* order_operations(PyObject*, PyObject* arguments) {
     });
 }
 
+PyObject* read_large_file(PyObject*, PyObject* arguments) {
+    int descriptor;
+    Py_ssize_t size;
+    unsigned threads;
+    if (!PyArg_ParseTuple(arguments, "inI", &descriptor, &size, &threads)) return nullptr;
+    return guarded_or_none([&] {
+        const auto count = static_cast<size_t>(size);
+        const auto fill = [&](char* data) {
+            without_gil([&](const auto& check_signals) {
+                read_in_parallel(descriptor, data, count, {threads, check_signals});
+            });
+        };
+        return filled_bytes<char>(count, fill).release();
+    });
+}
+
 PyMethodDef methods[] = {
+    {"read_large_file", read_large_file, METH_VARARGS, "The first bytes of a file, read on several threads."},
     {"scan_records", scan_records, METH_VARARGS, "Split JSON, EDN or CSV records into one column per field."},
     {"cells_as_json", cells_as_json, METH_VARARGS, "Some scanned cells as a JSON list."},
     {"count_steps", count_steps, METH_VARARGS, "The number of plain steps in each of some JSON values."},

@@ -142,3 +142,24 @@ def test_third_party_files(real_data: Path) -> None:
         assert result_for_any_thread_count(partial(scan, data)) == scan(data, len(data)), path
         with_chunks += any(results) and len(data) > 2 * CHUNK_BYTES
     assert with_chunks
+
+
+@pytest.mark.parametrize("size", [1, 4097, 4 << 20, (8 << 20) + 5])
+def test_a_file_is_read_whole_on_any_number_of_threads(size: int, tmp_path: Path) -> None:
+    content = (b"".join(lines_of("paired", 101)) * (size // 5_000 + 1))[:size]
+    (path := tmp_path / "history.jsonl").write_bytes(content)
+    is_whole = result_for_any_thread_count(lambda: files.read(path)) == content
+    assert is_whole
+
+
+@pytest.mark.parametrize("growth", [-100, 100])
+def test_a_file_may_change_its_size_before_it_is_read(growth: int, tmp_path: Path, monkeypatch) -> None:
+    content = b"".join(lines_of("paired", 101))
+    (path := tmp_path / "history.jsonl").write_bytes(content[:5_000])
+
+    def change_file(_size: int) -> int:
+        path.write_bytes(content[: 5_000 + growth])
+        return 2
+
+    monkeypatch.setattr(files, "reader_threads", change_file)
+    assert files.read(path) == content[: 5_000 + growth]
