@@ -10,6 +10,8 @@ from collections.abc import Mapping, Sequence, Set
 from itertools import accumulate, pairwise
 from typing import Any, TypeVar
 
+from splitbrain.support.memory_limit import has_memory_limit
+
 from ._native import NATIVE as NATIVE
 
 if NATIVE:
@@ -18,6 +20,15 @@ if NATIVE:
 T = TypeVar("T")
 
 LESS, EQUAL, GREATER = range(3)
+
+
+def keep_freed_memory() -> None:
+    """Make glibc reuse the memory of freed columns, which saves a quarter of a large check's page faults.
+
+    This changes the whole process for good, so only the command line may call it. Under `ulimit -v` it does nothing.
+    """
+    if NATIVE and not has_memory_limit():
+        _reader.keep_freed_memory()
 
 
 def distinct(column: "array[int]") -> Set[int]:

@@ -23,6 +23,10 @@ def main() -> None:
             from splitbrain.bench.cli.handler_watchdog import watch_handlers
 
             watch_handlers()
+        elif sys.argv[1:2] == ["check"]:
+            from splitbrain.histories.column_functions import keep_freed_memory
+
+            keep_freed_memory()
         code = with_output_status(run(sys.argv[1:]))
         signal.signal(signal.SIGINT, signal.SIG_IGN)  # A late Ctrl-C must not change the exit code.
         exec("")  # `python -m` ends with SIGINT if Ctrl-C has interrupted the last `exec`, for example of a dataclass.

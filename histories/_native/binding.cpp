@@ -9,6 +9,10 @@
 #include <unordered_set>
 #include <vector>
 
+#ifdef __GLIBC__
+#include <malloc.h>
+#endif
+
 #include "conversions.hpp"
 #include "edn_records.hpp"
 #include "foreign.hpp"
@@ -103,6 +107,15 @@ PyObject* read(PyObject*, PyObject* arguments) {
     }
     PyBuffer_Release(&data);
     return result;
+}
+
+// By default, glibc returns each large block to the kernel when it is freed, so the next column costs page faults.
+PyObject* keep_freed_memory(PyObject*, PyObject*) {
+#ifdef __GLIBC__
+    mallopt(M_MMAP_THRESHOLD, 32 << 20);  // the largest value that glibc accepts
+    mallopt(M_TRIM_THRESHOLD, 256 << 20);
+#endif
+    return Py_BuildValue("");
 }
 
 PyObject* py_distinct(PyObject*, PyObject* source) {
@@ -492,6 +505,7 @@ PyMethodDef methods[] = {
     {"pick", py_gather, METH_VARARGS, "Copy some rows of a column into another column."},
     {"grouped", py_sort_by_group, METH_VARARGS, "The rows in the order of their numbers."},
     {"times_rise", py_are_times_monotonic, METH_VARARGS, "Whether times agree with the order of events."},
+    {"keep_freed_memory", keep_freed_memory, METH_NOARGS, "Make the process's allocator reuse large blocks."},
     {"distinct", py_distinct, METH_O, "The numbers in a column."},
     {"distinct_values", py_distinct_values, METH_VARARGS, "The values to which a column refers."},
     {"pairs", py_count_pairs, METH_VARARGS, "Count the distinct pairs in two columns."},
