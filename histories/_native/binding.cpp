@@ -9,62 +9,25 @@
 #include <unordered_set>
 #include <vector>
 
+#ifdef __GLIBC__
+#include <malloc.h>
+#endif
+
+#include "conversions.hpp"
 #include "edn_records.hpp"
 #include "foreign.hpp"
 #include "jepsen.hpp"
+#include "large_files.hpp"
 #include "ours.hpp"
 #include "passes.hpp"
 #include "records.hpp"
 #include "scanned.hpp"
+#include "step_lists.hpp"
 #include "time_columns.hpp"
 
 namespace {
 
 using namespace splitbrain;
-
-// Runs `body(check_signals)` without the GIL. The body calls it periodically, so that Python can handle Ctrl-C.
-template <class Body>
-void without_gil(Body body) {
-    PyThreadState* state = PyEval_SaveThread();
-    const auto check_signals = [&] {
-        PyEval_RestoreThread(state);
-        const bool interrupted = PyErr_CheckSignals() < 0;
-        state = PyEval_SaveThread();
-        if (interrupted) throw PythonError{};
-    };
-    try {
-        body(check_signals);
-    } catch (...) {
-        PyEval_RestoreThread(state);
-        throw;
-    }
-    PyEval_RestoreThread(state);
-}
-
-// Frees each column as soon as it is copied, so that the next copy can use its memory.
-template <class Element>
-PyObject* move_to_bytes(std::vector<Element>& column) {
-    return bytes_of(std::exchange(column, {}));
-}
-
-// The same as an `array.array`, which saves Python a second copy.
-template <class Element>
-Ref move_to_array(std::vector<Element>& column) {
-    std::vector<Element> elements = std::exchange(column, {});
-    const char* type_code = sizeof(Element) == 8 ? "q" : sizeof(Element) == 4 ? "i" : "B";
-    Ref array(PyObject_CallMethod(Ref(PyImport_ImportModule("array")), "array", "s", type_code));
-    if (elements.empty()) return array;
-    const auto size = static_cast<Py_ssize_t>(elements.size() * sizeof(Element));
-    Ref view(PyMemoryView_FromMemory(reinterpret_cast<char*>(elements.data()), size, PyBUF_READ));
-    const Ref none(PyObject_CallMethod(array, "frombytes", "N", view.release()));
-    return array;
-}
-
-// A tuple of arrays.
-template <class... Elements>
-PyObject* arrays_of(std::vector<Elements>&... columns) {
-    return PyTuple_Pack(sizeof...(columns), static_cast<PyObject*>(move_to_array(columns))...);
-}
 
 // The columns refer to the list `values_json` by index. `other_lines` locates the lines that Python parses itself, such
 // as nemesis events.
@@ -146,54 +109,13 @@ PyObject* read(PyObject*, PyObject* arguments) {
     return result;
 }
 
-// A typed view of a Python array.
-template <class Element>
-class Column {
-public:
-    explicit Column(PyObject* source, int access = PyBUF_SIMPLE) {
-        if (PyObject_GetBuffer(source, &view_, access) < 0) throw PythonError{};
-    }
-    Column(const Column&) = delete;
-    Column& operator=(const Column&) = delete;
-    ~Column() { PyBuffer_Release(&view_); }
-
-    Element* data() const { return static_cast<Element*>(view_.buf); }
-    size_t width() const { return static_cast<size_t>(view_.itemsize); }
-    size_t size() const { return static_cast<size_t>(view_.len) / sizeof(Element); }
-
-private:
-    Py_buffer view_{};
-};
-
-// Returns the columns' common length. Raises ValueError if they differ.
-template <class First, class... Others>
-size_t common_length(const First& first, const Others&... others) {
-    if (((first.size() != others.size()) || ...)) {
-        PyErr_SetString(PyExc_ValueError, "the columns are not of one length");
-        throw PythonError{};
-    }
-    return first.size();
-}
-
-void append(PyObject* list, PyObject* item) {
-    const bool failed = !item || PyList_Append(list, item) < 0;
-    Py_XDECREF(item);
-    if (failed) throw PythonError{};
-}
-
-// Calls the body with a new Python list, and returns the list.
-template <class Body>
-PyObject* build_list(Body body) {
-    PyObject* list = PyList_New(0);
-    try {
-        if (list) body(list);
-        return list;
-    } catch (const PythonError&) {
-    } catch (const std::exception&) {
-        PyErr_NoMemory();
-    }
-    Py_XDECREF(list);
-    return nullptr;
+// By default, glibc returns each large block to the kernel when it is freed, so the next column costs page faults.
+PyObject* keep_freed_memory(PyObject*, PyObject*) {
+#ifdef __GLIBC__
+    mallopt(M_MMAP_THRESHOLD, 32 << 20);  // the largest value that glibc accepts
+    mallopt(M_TRIM_THRESHOLD, 256 << 20);
+#endif
+    return Py_BuildValue("");
 }
 
 PyObject* py_distinct(PyObject*, PyObject* source) {
@@ -249,22 +171,6 @@ PyObject* py_count_pairs(PyObject*, PyObject* arguments) {
              count_pairs(first_column.data(), second_column.data(), common_length(first_column, second_column)))
             append(list, Py_BuildValue("((ii)L)", pair.first, pair.second, static_cast<long long>(pair.count)));
     });
-}
-
-// Calls the body with a column of 8-bit or 32-bit integers.
-template <class Body>
-auto with_column(PyObject* source, Body body) {
-    const size_t width = Column<uint8_t>(source).width();
-    if (width == 1) return body(Column<uint8_t>(source));
-    if (width == 4) return body(Column<int32_t>(source));
-    PyErr_SetString(PyExc_TypeError, "the column is not of type B or i");
-    throw PythonError{};
-}
-
-// The same for a column that may also have 64-bit integers.
-template <class Body>
-auto with_any_column(PyObject* source, Body body) {
-    return Column<uint8_t>(source).width() == 8 ? body(Column<int64_t>(source)) : with_column(source, body);
 }
 
 PyObject* py_first_overlap(PyObject*, PyObject* arguments) {
@@ -404,24 +310,6 @@ PyObject* py_compare(PyObject*, PyObject* arguments) {
     });
 }
 
-// Like `guarded`, but returns None if the input needs Python's general reader.
-template <class Body>
-PyObject* guarded_or_none(Body body) {
-    try {
-        return guarded(body);
-    } catch (const UnsupportedInput&) {
-        return Py_BuildValue("");
-    }
-}
-
-// Returns `count` elements as bytes, which `fill(elements)` writes in place. That saves a copy.
-template <class Element, class Fill>
-Ref filled_bytes(size_t count, Fill fill) {
-    Ref bytes(PyBytes_FromStringAndSize(nullptr, static_cast<Py_ssize_t>(count * sizeof(Element))));
-    fill(reinterpret_cast<Element*>(PyBytes_AsString(bytes)));
-    return bytes;
-}
-
 // The first rows with a field's least and greatest time, other than zero and placeholders; 0 if there is none.
 std::pair<Py_ssize_t, Py_ssize_t> extreme_rows(const RecordColumns::Field& field) {
     std::pair<Py_ssize_t, Py_ssize_t> rows;
@@ -531,6 +419,22 @@ PyObject* cells_as_json(PyObject*, PyObject* arguments) {
     });
 }
 
+// Takes a text, and the offsets and the lengths of some JSON values in it.
+PyObject* count_steps(PyObject*, PyObject* arguments) {
+    const char* bytes;
+    Py_ssize_t size;
+    PyObject* objects[2];
+    if (!PyArg_ParseTuple(arguments, "y#OO", &bytes, &size, &objects[0], &objects[1])) return nullptr;
+    return guarded([&] {
+        const Column<uint64_t> starts(objects[0]), sizes(objects[1]);
+        const Text text(bytes, static_cast<size_t>(size));
+        std::vector<int32_t> counts(common_length(starts, sizes));
+        for (size_t i = 0; i < counts.size(); ++i)
+            counts[i] = StepList::count_steps(text.substr(starts.data()[i], sizes.data()[i]));
+        return move_to_array(counts).release();
+    });
+}
+
 // Pairs each completion with the latest invocation of the same owner: a client, or an operation id.
 PyObject* pair_events(PyObject*, PyObject* arguments) {
     PyObject* objects[3];
@@ -565,9 +469,27 @@ PyObject* order_operations(PyObject*, PyObject* arguments) {
     });
 }
 
+PyObject* read_large_file(PyObject*, PyObject* arguments) {
+    int descriptor;
+    Py_ssize_t size;
+    unsigned threads;
+    if (!PyArg_ParseTuple(arguments, "inI", &descriptor, &size, &threads)) return nullptr;
+    return guarded_or_none([&] {
+        const auto count = static_cast<size_t>(size);
+        const auto fill = [&](char* data) {
+            without_gil([&](const auto& check_signals) {
+                read_in_parallel(descriptor, data, count, {threads, check_signals});
+            });
+        };
+        return filled_bytes<char>(count, fill).release();
+    });
+}
+
 PyMethodDef methods[] = {
+    {"read_large_file", read_large_file, METH_VARARGS, "The first bytes of a file, read on several threads."},
     {"scan_records", scan_records, METH_VARARGS, "Split JSON, EDN or CSV records into one column per field."},
     {"cells_as_json", cells_as_json, METH_VARARGS, "Some scanned cells as a JSON list."},
+    {"count_steps", count_steps, METH_VARARGS, "The number of plain steps in each of some JSON values."},
     {"pair_events", pair_events, METH_VARARGS, "Pair invocations with their completions."},
     {"order_operations", order_operations, METH_VARARGS,
      "Order operations by their times, and assign their processes."},
@@ -583,6 +505,7 @@ PyMethodDef methods[] = {
     {"pick", py_gather, METH_VARARGS, "Copy some rows of a column into another column."},
     {"grouped", py_sort_by_group, METH_VARARGS, "The rows in the order of their numbers."},
     {"times_rise", py_are_times_monotonic, METH_VARARGS, "Whether times agree with the order of events."},
+    {"keep_freed_memory", keep_freed_memory, METH_NOARGS, "Make the process's allocator reuse large blocks."},
     {"distinct", py_distinct, METH_O, "The numbers in a column."},
     {"distinct_values", py_distinct_values, METH_VARARGS, "The values to which a column refers."},
     {"pairs", py_count_pairs, METH_VARARGS, "Count the distinct pairs in two columns."},
