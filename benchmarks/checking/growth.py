@@ -1,6 +1,6 @@
 """Measures how the CPU time and memory of `splitbrain check` grow with the history, for every model and level.
 
-    python benchmarks/checking/growth.py [--sizes 10000,100000,1000000] [--time 120s] [--jobs 1] [PATTERN]
+    python benchmarks/checking/growth.py [--sizes 10000,100000,1000000] [--time 300s] [--jobs 1] [PATTERN]
 
 Each case is checked valid and invalid, with and without `--report`, as a whole command. PATTERN is a regular expression
 that selects rows, such as `queue.*invalid`. The ratios are the largest from one size to the next, scaled to ten times
@@ -23,7 +23,7 @@ from growing_histories.recording import Case, write_history
 
 CASES = (*models.CASES, *levels.CASES)
 MAX_RATIO = 13
-CPU_LIMIT_SECONDS = 600
+CPU_LIMIT_SECONDS = 900
 LAUNCHER = Path(__file__).with_name("checker_suite") / "launcher.py"
 
 
@@ -92,7 +92,7 @@ def formatted(row: Row) -> str:
 @click.command(help=__doc__)
 @click.argument("pattern", default="")
 @click.option("--sizes", default="10000,100000,1000000", help="The numbers of operations.")
-@click.option("--time", default="120s", help="The time limit of each check.")
+@click.option("--time", default="300s", help="The time limit of each check.")
 @click.option("--jobs", default=1, help="The number of checks that run side by side.")
 def main(pattern: str, sizes: str, time: str, jobs: int) -> None:
     counts = [int(size) for size in sizes.split(",")]

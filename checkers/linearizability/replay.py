@@ -207,7 +207,7 @@ class _Heap:
         self._is_bag = kind_of(model) == "bag"
         initial = _initial(model)
         inserted = [*initial, *(operation.input for operation in operations if operation.f in _INSERTIONS)]
-        self._priority_of: Callable[[Value], Any] = (lambda _: 0) if self._is_bag else priority_of
+        self._priority_of: Callable[[Value], tuple[bool, Any]] = (lambda _: (False, 0)) if self._is_bag else priority_of
         priorities = sorted({*map(self._priority_of, inserted)}, reverse=not takes_least(model))
         self._ranks = {priority: rank for rank, priority in enumerate(priorities)}
         self._used_elements, self._last_uses = _uses(initial, operations)

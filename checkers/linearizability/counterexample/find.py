@@ -18,6 +18,8 @@ restricts an operation to some elements. `model.knowing(operations)` sharpens th
 
 from collections.abc import Hashable, Iterable, Iterator, Sequence, Set
 from dataclasses import replace
+from functools import partial
+from itertools import islice, takewhile
 from typing import Final
 
 from splitbrain.histories.operation import Operation, Value
@@ -316,7 +318,9 @@ def _dependency_closure(
         # A reset, such as a write, hides the mutators that returned before its call.
         hidden_until = max((reset.call for reset in resets if reset.precedes(observer)), default=-1)
         visible = (each for each in unused_mutators if each.return_ is None or each.return_ >= hidden_until)
-        if observed := [each for each in visible if model.observes(observer, each)]:
+        # Each test may search a response that is as long as the history, so the limits apply here too.
+        in_time = takewhile(lambda _: not clock.spent(), visible)
+        if observed := [*islice(filter(partial(model.observes, observer), in_time), limit)]:
             closure.update((each.index, each) for each in observed)
             unused_mutators = [each for each in unused_mutators if each.index not in closure]
             work += observed
