@@ -228,7 +228,9 @@ class SeriesRunner:
         INTERRUPTS.raise_if_pending()
         test = self._first.test
         series = self._series
+        if self._in_process.interrupted or series.has_failed or series.is_complete:
+            return False
         name = series.tally.name_of(test.system)
         position = f"{series.count + 1} of {series.seeds}" if series.seeds else f"run {series.count + 1}"
         self._progress.label = f"{name}, seed {test.seed + series.count} ({position})"
-        return not (self._in_process.interrupted or series.has_failed or series.is_complete)
+        return True

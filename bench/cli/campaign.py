@@ -71,7 +71,7 @@ MAX_NAME_LENGTH: Final = 40
 @click.argument("what", nargs=-1, required=True, metavar="FILE.toml | SYSTEM...", shell_complete=completion.systems)
 @duration_option(
     "--for",
-    help="Run consecutive seeds for this long, including the time spent shrinking failures.",
+    help="Run consecutive seeds for this long, including the time spent shrinking failures. Excludes --seeds.",
 )
 @integer_option("--seeds", help=f"Number of seeds per configuration. [default: {DEFAULT_SEED_COUNT}]")
 @integer_option("--seed", low=0, help="First seed. [default: 0; with --for, continue from the previous campaign]")

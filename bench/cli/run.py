@@ -72,7 +72,7 @@ class _RunCommand(Command):
 @duration_option(
     "--for",
     help="Run consecutive seeds for this much wall-clock time, then finish the runs in progress. "
-    "Without --until-failure, they use only random faults.",
+    "Without --until-failure, they use only random faults. Excludes --seeds.",
 )
 @click.option(
     "--until-failure",

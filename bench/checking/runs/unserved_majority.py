@@ -50,6 +50,8 @@ def unserved_majority(run: RunMetrics) -> UnservedMajority | None:
     outages = []
     partitions = [effect for effect in run.effective_faults if effect.family == "partition" and effect.unit in units]
     for cut in partitions:
+        if run.system.fault_model.failover == 0 and run.leaders.made_unavailable(units[cut.unit], cut):
+            continue  # The system declares that no other server takes over.
         # The outage begins after the last success, and after all other faults have ended.
         start, stop = span_of(cut, run.faults_end)
         other_faults = (span_of(effect, run.faults_end) for effect in run.effective_faults if effect is not cut)

@@ -135,6 +135,23 @@ def test_a_majority_that_serves_nobody_is_named(name, servers):
     assert any("served no client" in each for each in (record.sentence, *record.warnings)) == bool(servers)
 
 
+@pytest.mark.slow
+@pytest.mark.usefixtures("in_tmp_path")
+@pytest.mark.parametrize(("failover", "servers"), [("0", []), ('"1s"', ["n2", "n3"])])
+def test_a_majority_without_its_primary_must_serve_only_if_it_can_fail_over(cli, tmp_path, failover, servers):
+    cli("new . --kind store", expect=0)
+    declaration = tmp_path / "kvstore.py"
+    declaration.write_text(declaration.read_text().replace("failover=0", f"failover={failover}"))
+    cut = {"family": "partition", "shape": "isolate-fully", "on": "n1", "at": "1s", "lasts": "5s"}
+    (tmp_path / "cut.json").write_text(json.dumps([cut]))
+
+    command = "run kvstore.py --faults cut.json --time 7s --rate 5 --seed 1"
+    subprocess.run([sys.executable, "-m", "splitbrain", *command.split()], capture_output=True)
+
+    [results] = tmp_path.glob("runs/default/*/results.json")
+    assert json.loads(results.read_text())["record"]["unserved_majority"] == servers
+
+
 def test_a_store_with_a_lone_primary_starts_with_crash_points_and_gets_walks():
     test = Test(system="lagging_store:grouped", seed=1)
     assert {"combined", "narrow"} <= {*kinds_of(test)}
