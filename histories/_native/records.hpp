@@ -389,8 +389,8 @@ private:
         }
         Text cell = line.substr(0, end);
         line.remove_prefix(end + is_quoted);
-        while (take_prefix(cell, ' ')) {
-        }
+        // Quoted spaces belong to a string, but not to a number. Python tells them apart.
+        require(!is_quoted || cell.empty() || (cell.front() != ' ' && cell.back() != ' '));
         while (!cell.empty() && cell.back() == ' ') cell.remove_suffix(1);
         return cell;
     }

@@ -9,7 +9,7 @@
 import csv
 import re
 from ast import literal_eval
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from functools import lru_cache
 from io import StringIO
@@ -116,6 +116,8 @@ def rows(source: Source, text: str) -> Iterator[Record]:
                 comment_lines.append(source.number)
             elif is_clearly_record or (row != header and _has_record(source, row, len(names), delimiter)):
                 record = dict(zip(names, map(parsed_cells.__getitem__, cells), strict=False))
+                if cells != row:
+                    record |= _quoted_with_spaces(zip(names, row, strict=False), record, lines[source.number - 1])
                 record.pop("", None)
                 # Record spellings that parsing loses, because `1.10` and `1.1` may turn out to be different strings.
                 if not parsed_cells.spelled.isdisjoint(cells):
@@ -125,6 +127,11 @@ def rows(source: Source, text: str) -> Iterator[Record]:
     except csv.Error as error:
         raise source.error_here(f"malformed table: {error}: close each quotation mark in this row") from None
     source.warnings += ignored_line_warnings(comment_lines)
+
+
+def _quoted_with_spaces(cells: Iterable[tuple[str, str]], record: Record, line: str) -> Record:
+    """Return the strings that begin or end with spaces inside their quotes, as the `"a "` of an append may."""
+    return {name: cell for name, cell in cells if record[name] == cell.strip() != cell and f'"{cell}"' in line}
 
 
 class _CellCache(dict[str, Any]):
