@@ -55,27 +55,35 @@ class LineNumbers:
 
     @cached_property
     def _reread(self) -> tuple[Sequence[int], Sequence[int]]:
-        # Most checks need none of these modules.
-        from .formats import jsonl
-        from .formats.detect import detect, records_in
-        from .formats.inference.infer import infer
-        from .formats.mapping.apply import apply
-
         if self._content is None and not os.path.isfile(self._path):
             return _NO_LINES
         try:
             data = self._content or files.read(self._path, MAX_REREAD_BYTES)
-            if len(data) >= MAX_REREAD_BYTES:
-                return _NO_LINES
-            if last_line := self.history.source.last_line:
-                data = data[: last_line.start]
-            format = self._format or detect(self._path, data)
-            if format == "splitbrain":
-                return jsonl.operation_lines(self._path, data)
-            sampled = read_by_sample(self._path, data, format, self._options)
-            if sampled and sampled.columns.lines:
-                return sampled.columns.lines
-            records = records_in(self._path, data, format, self._options, native=False)
-            return apply(infer(records, self._options), records).columns.lines or _NO_LINES
         except HistoryError:
             return _NO_LINES
+        if len(data) >= MAX_REREAD_BYTES:
+            return _NO_LINES
+        if last_line := self.history.source.last_line:
+            data = data[: last_line.start]
+        return lines_in(self._path, data, self._format, self._options)
+
+
+def lines_in(path: str, data: bytes, format: str | None, options: Options) -> tuple[Sequence[int], Sequence[int]]:
+    """Return the lines of all invocations and completions, from a reader that records them. They may be empty."""
+    # Most checks need none of these modules.
+    from .formats import jsonl
+    from .formats.detect import detect, records_in
+    from .formats.inference.infer import infer
+    from .formats.mapping.apply import apply
+
+    try:
+        format = format or detect(path, data)
+        if format == "splitbrain":
+            return jsonl.operation_lines(path, data)
+        sampled = read_by_sample(path, data, format, options)
+        if sampled and sampled.columns.lines:
+            return sampled.columns.lines
+        records = records_in(path, data, format, options, native=False)
+        return apply(infer(records, options), records).columns.lines or _NO_LINES
+    except HistoryError:
+        return _NO_LINES

@@ -6,12 +6,13 @@ recorded one of its client.
 """
 
 from bisect import bisect_right
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from functools import partial
 from itertools import accumulate
 from typing import Final
 
 from .columns import NO_TIME
-from .field_mapping import FieldMapping
+from .field_mapping import NO_OPTIONS, FieldMapping
 from .formats.detect import first_object
 from .formats.parsers.lines import Record, Source
 from .history import History
@@ -28,7 +29,8 @@ def with_lost_records(
     history = history.with_source(last_line=line)
     if files == 1 and _shows_pending_operations(history, data):
         return history
-    truncation = Truncation(line.location, _complete_before(history, fields, files), line.is_doubtful)
+    complete_before = partial(_complete_before, history, data, line.start, fields, files)
+    truncation = Truncation(line.location, complete_before, line.is_doubtful)
     return history.with_source(truncation=truncation)
 
 
@@ -37,7 +39,7 @@ def with_unclosed_record(history: History, mapping: FieldMapping, source: Source
     if source.truncation_error is None:
         return history
     line = LastLine(f"line {source.truncation_error.line}")
-    marked = with_lost_records(history.with_source(reading=mapping), line, source.data, lambda: source.truncated_record)
+    marked = with_lost_records(history.with_source(reading=mapping), line, source.data, source.truncated_record.copy)
     return marked.with_source(reading=history.reading)
 
 
@@ -49,12 +51,17 @@ def _shows_pending_operations(history: History, data: bytes) -> bool:
     if mapping is None:
         return first_object(data).get("format") == "splitbrain"
     if mapping.invocations:
-        return not _may_lack_clients(history)
+        return history.columns.lines is None or not _may_lack_clients(history, history.columns.lines[0])
     return mapping.format in ("events", "elle", "jepsen", "jepsen-log") and b"invoke" in data
 
 
-def _complete_before(history: History, fields: Callable[[], Record], files: int) -> int | None:
-    """Return the earliest time at which a client began its last operation, or None if that is no limit."""
+def _complete_before(
+    history: History, data: bytes, end: int | None, fields: Callable[[], Record], files: int
+) -> int | None:
+    """Return the earliest time at which a client began its last operation, or None if that is no limit.
+
+    The history was read from `data[:end]`.
+    """
     has_sequential_clients = not history.labels.anonymous and not history.source.process_splits.while_open[0]
     if history.reading is None or not has_sequential_clients or history.labels.times in ("positions", "none"):
         return None
@@ -63,9 +70,11 @@ def _complete_before(history: History, fields: Callable[[], Record], files: int)
     if files > 1:  # If each client has its own file, none is missing.
         is_bounded = len(last_calls) == files
     else:
-        is_bounded = (
-            columns.lines is not None and not _may_lack_clients(history) and _has_known_client(history, fields())
-        )
+        from .line_numbers import lines_in
+
+        lines, _ = columns.lines or lines_in("", data[:end], history.reading.format, NO_OPTIONS)
+        has_all_clients = len(lines) == len(history) and not _may_lack_clients(history, lines)
+        is_bounded = has_all_clients and _has_known_client(history, fields())
     return min(last_calls.values()) if is_bounded and len(last_calls) > 1 else None
 
 
@@ -81,12 +90,9 @@ def _has_known_client(history: History, record: Record) -> bool:
     return len(history) - max((rows[0] for rows in rows_by_client.values()), default=0) > _SETTLED_OPERATIONS
 
 
-def _may_lack_clients(history: History) -> bool:
+def _may_lack_clients(history: History, lines: Sequence[int]) -> bool:
     """Whether the file lists one client after another: a client's first operation ended before earlier lines began."""
     columns = history.columns
-    if columns.lines is None:
-        return False
-    lines = columns.lines[0]
     first_line_from = [*accumulate(reversed(lines), min)][::-1]  # For each row, the least line of it and later rows.
     for first, _ in _outermost_rows(history).values():
         end = columns.completed[first]

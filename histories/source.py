@@ -36,8 +36,8 @@ class Truncation(Struct, frozen=True):
 
     location: str
     """The truncated line, for messages."""
-    complete_before: int | None = None
-    """A time before which no lost operation began, if one is known."""
+    complete_before: Callable[[], int | None] | None = None
+    """Returns a time before which no lost operation began, if one is known. It may have to read the file again."""
     is_doubtful: bool = False
     """Whether the file may be complete after all, because only its final line break is visibly missing."""
 

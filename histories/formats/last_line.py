@@ -60,16 +60,13 @@ def open_line(data: bytes) -> OpenLine | None:
         if not has_one_record_per_line or not re.match(_OPENING, line) or _outline(line) != [b"open"]:
             return None
         damage = "cut off: } is missing" if is_edn(data) else CUT_OFF
-    elif (
-        re.match(_NO_RECORD, line.decode(errors="replace"))
-        or _closes_earlier_bracket(line)
-        or _ends_like(line, earlier)
-    ):
+        return OpenLine(start, data.count(b"\n") + 1, damage)
+    if re.match(_NO_RECORD, line.decode(errors="replace")) or _closes_earlier_bracket(line):
         return None
-    else:
-        damage = _missing_fields(line, earlier) or _early_end(data, start)
-        start = _record_start(data, start)
-    return OpenLine(start, data.count(b"\n") + 1, damage)
+    record_start = _record_start(data, start)
+    if record_start == start and _ends_like(line, earlier):  # A record of YAML may lack further lines.
+        return None
+    return OpenLine(record_start, data.count(b"\n") + 1, _missing_fields(line, earlier) or _early_end(data, start))
 
 
 def whole_fields(data: bytes, line: OpenLine) -> Record:

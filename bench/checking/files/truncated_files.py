@@ -109,8 +109,9 @@ def certain_verdicts(
         yield from chain([first], stages)
         return
 
-    if truncation.complete_before is not None:
-        prefix_stages = check(replace(choice, history=_prefix(choice.history, truncation.complete_before)))
+    complete_before = truncation.complete_before() if truncation.complete_before else None
+    if complete_before is not None:
+        prefix_stages = check(replace(choice, history=_prefix(choice.history, complete_before)))
         of_prefix = next(prefix_stages)
         certain = _violations(of_prefix)
         if certain and all(each.checker == LINEARIZABLE or respects_time(each.checker) for each in certain):

@@ -55,6 +55,11 @@ def events(rows: list[Row]) -> Iterator[Row]:
         }
 
 
+def as_in_guide(row: Row) -> Row:
+    value = {"in": row["value"], "out": None} if row["op"] == "write" else {"in": None, "out": row["value"]}
+    return {"client": row["client"], "op": row["op"], "key": "x", **value, "call": row["start"], "return": row["end"]}
+
+
 def table(columns: str, delimiter: str = ",", end: str = "\n") -> Callable[[list[Row]], str]:
     def text(rows: list[Row]) -> str:
         cells = [["" if each[name] is None else str(each[name]) for name in columns.split()] for each in rows]
@@ -87,6 +92,7 @@ FORMATS = {
     "JSON Lines": lines(JSON),
     "JSON events": lambda rows: "".join(json.dumps(event) + "\n" for event in events(rows)),
     "JSON in a log": lines("INFO done " + JSON),
+    "the guide's JSON": lambda rows: "".join(json.dumps(as_in_guide(each)) + "\n" for each in rows),
     "EDN": lines("{:time %(time)s, :type :%(type)s, :process %(process)s, :f :%(f)s, :value %(value)s}", True),
     "EDN operations": lines("{:client %(client)s, :op :%(op)s, :start %(start)s, :end %(end)s, :value %(value)s}"),
     "history.txt": lines("%(process)s\t:%(type)s\t:%(f)s\t%(value)s", True),
@@ -213,6 +219,12 @@ def test_a_record_of_yaml_is_ignored_as_a_whole(check):
     template = "- client: %(client)s\n  op: %(op)s\n  start: %(start)s\n  end: %(end)s\n  value: %(value)s"
     text = lines(template)([*STALE[:2], row(1, "read", 12, 120), row(1, "read", 12, 130)])
     assert_no_cut_is_invalid(check, text)
+
+
+def test_a_record_of_yaml_may_end_after_a_quoted_value(check):
+    text = '- start: 1\n  end: 2\n  in: 7\n  op: "enqueue"\n  out: null\n'
+    text += '- start: 3\n  end: 4\n  in: null\n  op: "dequeue"'
+    assert check(text).grade == "unknown"
 
 
 CUT_READ = FORMATS["value last"]([*STALE[:2], row(1, "read", 12, 120), row(1, "read", 12, 130)])[:-2]

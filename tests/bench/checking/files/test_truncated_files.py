@@ -131,7 +131,7 @@ def test_a_large_file_is_no_exception(tmp_path, syntax, monkeypatch):
     (tmp_path / "history").write_text(syntax(records).rpartition(",x,")[0] or syntax(records)[:-10])
     history = splitbrain.load(tmp_path / "history")
     assert len(history) == len(records) - 1
-    assert history.source.truncation.complete_before
+    assert history.source.truncation.complete_before()
 
 
 def test_standard_input_has_line_numbers(cli, monkeypatch):
