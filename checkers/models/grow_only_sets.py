@@ -19,6 +19,8 @@ from .operation_names import functions, outputs_of, renamed
 from .step_kinds import kind
 from .values import canonical, format_model_value
 
+LOST: Final = "lost element"
+
 SIZE: Final = ("size",)
 """The cell that holds the number of elements."""
 
@@ -149,5 +151,5 @@ def anomaly(culprit: Operation, counterexample: Sequence[Operation], operations:
             # The element is not lost if a concurrent or later read returns it.
             since = [each.output for each in operations if each.f == "read" and not each.precedes(culprit)]
             reappears = any(isinstance(each, tuple) and missing & elements_of(each) for each in since)
-            return ("stale read" if reappears else "lost element"), ()
+            return ("stale read" if reappears else LOST), ()
     return unnamed(culprit, counterexample, operations)

@@ -13,7 +13,7 @@ from splitbrain.support.advice import Advice, spelled
 
 from . import grow_only_sets
 from .bytecode import ALWAYS_FAILS, CompiledStep, Instruction, Opcode
-from .model import Adapted, Model, Step
+from .model import Adapted, Anomaly, Model, Step, unnamed
 from .operation_names import functions, have_no_input, map_operations
 from .step_kinds import kind, kind_of
 from .values import canonical, format_model_value, same
@@ -46,7 +46,7 @@ def adapt(model: Model, history: History) -> Adapted:
         describe_state=model.describe_state,
     )
     if "read" in functions(history):
-        return Adapted(replace_data(whole, narrowed=model.narrowed), history)
+        return Adapted(replace_data(whole, narrowed=model.narrowed, anomaly=_anomaly), history)
     # For a single element, the state after an add or remove does not depend on the state before: it is a reset.
     by_element = replace_data(whole, partition=_element, is_reset=lambda each: each.f in _CHANGES, blind=_blind)
     elements = {(operation.key, canonical(operation.input)) for operation in history}
@@ -112,6 +112,13 @@ def _agrees(response: Value, allowed: Hashable) -> bool:
 def _observes(operation: Operation, mutator: Operation) -> bool:
     """Return whether the operation's result could depend on `mutator`."""
     return operation.f == "read" or (operation.output is not None and same(operation.input, mutator.input))
+
+
+def _anomaly(culprit: Operation, counterexample: Sequence[Operation], operations: Sequence[Operation]) -> Anomaly:
+    """Name a lost element. A removal or a second add could explain the other anomalies of a grow-only set."""
+    anomaly = grow_only_sets.anomaly(culprit, counterexample, operations)
+    is_lost = anomaly[0] == grow_only_sets.LOST and all(each.f != "remove" for each in counterexample)
+    return anomaly if is_lost else unnamed(culprit, counterexample, operations)
 
 
 def _element(operation: Operation) -> Value:

@@ -47,25 +47,32 @@ def conflict_about_element(model: Model, operations: Sequence[Operation]) -> Con
 
 
 def _suspects(operations: Sequence[Operation]) -> Iterator[tuple[Value, Operation, Operation | None]]:
-    """Yield (element, read, the element's last update) where the read contradicts that update, and none overlaps it."""
+    """Yield (element, read, the element's last update) where the read contradicts that update, and none overlaps it.
+
+    An element is suspected at most once between its updates, and not after concurrent ones, whose order is unknown.
+    """
     events = [(each.call, False, each) for each in operations if each.f in ("add", "remove")]
     events += [(each.return_, True, each) for each in operations if each.return_ is not None and each.f != "contains"]
     expected: set[Hashable] = set()
     last_updates: dict[Hashable, Operation] = {}
     open_updates: Counter[Hashable] = Counter()
+    skipped: set[Hashable] = set()
     for _, is_return, operation in sorted(events, key=lambda event: event[:2]):
         if operation.f != "read":
             form = canonical(operation.input)
+            if not is_return:
+                (skipped.add if open_updates[form] else skipped.discard)(form)
             open_updates[form] += -1 if is_return else 1
             if is_return:
                 last_updates[form] = operation
                 (expected.add if operation.f == "add" else expected.discard)(form)
             continue
         differing = expected ^ elements_of(_response(operation))
-        settled = [form for form in differing if not open_updates[form]]
+        settled = [form for form in differing - skipped if not open_updates[form]]
         updates = [last_updates[form] for form in settled if form in last_updates]
         for update in sorted(updates, key=lambda update: update.index):
             if update.precedes(operation):
+                skipped.add(canonical(update.input))
                 yield update.input, operation, update
         if never_added := {*settled} - {canonical(update.input) for update in updates}:
             yield next(each for each in _response(operation) if canonical(each) in never_added), operation, None
