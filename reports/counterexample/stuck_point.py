@@ -4,14 +4,14 @@ If the linearizability checker finds no short proof, it reports the end of the l
 *culprit* is the operation that does not fit there, and `stuck.states` are some of the model's possible states.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Final
 
 from splitbrain.checkers.linearizability.partial_linearization.state_text import value_text
 from splitbrain.checkers.verdict import Evidence, StuckPoint
 from splitbrain.histories.operation import Operation
 
-from ..formatting.text import either, keyed_request, pluralize
+from ..formatting.text import keyed_request, pluralize, printable
 
 WIDTH: Final = 48
 STATE_WIDTH: Final = 120
@@ -28,10 +28,10 @@ def stuck_headline(evidence: Evidence, stuck: StuckPoint, culprit: Operation, wh
     if not stuck.is_confirmed:
         return f"{result}, where the search got stuck"
     if evidence.answers:
-        return f"{result}; expected {either([*map(elided, evidence.answers)])}"
-    examples = [*dict.fromkeys(elided(candidate.expected) for candidate in stuck.states if candidate.expected)]
+        return f"{result}; expected {_either_elided(evidence.answers)}"
+    examples = [*dict.fromkeys(candidate.expected for candidate in stuck.states if candidate.expected)]
     if examples:
-        return f"{result}; expected a result such as {either(examples[:2])}"
+        return f"{result}; expected a result such as {_either_elided(examples[:2])}"
     return f"{result}, which no linearization allows"
 
 
@@ -53,6 +53,12 @@ def state_lines(stuck: StuckPoint, culprit: Operation) -> Iterator[str]:
                 f"expected {elided(candidate.expected)}" if candidate.expected else "the model rejects the operation"
             )
         yield f"  state {elided(candidate.state, STATE_WIDTH)}{origin}: {outcome}"
+
+
+def _either_elided(alternatives: Sequence[str]) -> str:
+    """Join the alternatives. `either` would shorten a long one again, and state the length of the elided text."""
+    *most, last = dict.fromkeys(printable(elided(text)) for text in alternatives)
+    return f"{', '.join(most)} or {last}" if most else last
 
 
 def elided(text: str, limit: int = WIDTH) -> str:

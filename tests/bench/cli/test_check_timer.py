@@ -88,7 +88,7 @@ def test_a_page_that_is_cut_short_has_the_counterexample(cli, stale_read, hang_i
     cli("check", stale_read, "--report", tmp_path / "page.html", expect=INVALID)
 
     page = (tmp_path / "page.html").read_text()
-    assert "stale read" in page
+    assert "\n  stale read" in page
     assert CUT_SHORT_NOTE in page
 
 
