@@ -12,7 +12,7 @@ from itertools import accumulate
 from typing import Final
 
 from .columns import NO_TIME
-from .field_mapping import NO_OPTIONS, FieldMapping
+from .field_mapping import FieldMapping
 from .formats.detect import first_object
 from .formats.parsers.lines import Record, Source
 from .history import History
@@ -23,13 +23,21 @@ _SETTLED_OPERATIONS: Final = 100
 
 
 def with_lost_records(
-    history: History, line: LastLine, data: bytes, fields: Callable[[], Record], files: int = 1
+    history: History,
+    line: LastLine,
+    data: bytes,
+    fields: Callable[[], Record],
+    files: int = 1,
+    lines: Callable[[], Sequence[int]] = tuple,
 ) -> History:
-    """Record that the `line` of `data` was ignored. `fields` returns its readable fields."""
+    """Record that the `line` of `data` was ignored. `fields` returns its readable fields.
+
+    `lines` returns the line of each operation, if the history's reader has not recorded them.
+    """
     history = history.with_source(last_line=line)
     if files == 1 and _shows_pending_operations(history, data):
         return history
-    complete_before = partial(_complete_before, history, data, line.start, fields, files)
+    complete_before = partial(_complete_before, history, fields, files, lines)
     truncation = Truncation(line.location, complete_before, line.is_doubtful)
     return history.with_source(truncation=truncation)
 
@@ -56,12 +64,9 @@ def _shows_pending_operations(history: History, data: bytes) -> bool:
 
 
 def _complete_before(
-    history: History, data: bytes, end: int | None, fields: Callable[[], Record], files: int
+    history: History, fields: Callable[[], Record], files: int, read_lines: Callable[[], Sequence[int]]
 ) -> int | None:
-    """Return the earliest time at which a client began its last operation, or None if that is no limit.
-
-    The history was read from `data[:end]`.
-    """
+    """Return the earliest time at which a client began its last operation, or None if that is no limit."""
     has_sequential_clients = not history.labels.anonymous and not history.source.process_splits.while_open[0]
     if history.reading is None or not has_sequential_clients or history.labels.times in ("positions", "none"):
         return None
@@ -70,9 +75,7 @@ def _complete_before(
     if files > 1:  # If each client has its own file, none is missing.
         is_bounded = len(last_calls) == files
     else:
-        from .line_numbers import lines_in
-
-        lines, _ = columns.lines or lines_in("", data[:end], history.reading.format, NO_OPTIONS)
+        lines = columns.lines[0] if columns.lines else read_lines()
         has_all_clients = len(lines) == len(history) and not _may_lack_clients(history, lines)
         is_bounded = has_all_clients and _has_known_client(history, fields())
     return min(last_calls.values()) if is_bounded and len(last_calls) > 1 else None

@@ -43,7 +43,7 @@ def test_thread_count(monkeypatch, cores, has_memory_limit, expected):
 @native
 @pytest.mark.slow
 def test_check_uses_the_cores_for_reading_and_checking(tmp_path, monkeypatch):
-    unused_core_counts = [2, 2]
+    unused_core_counts = [2, 2, 2]  # Reading the bytes, parsing them, and checking the keys.
     monkeypatch.setattr(threads, "cores", unused_core_counts.pop)
     monkeypatch.setattr(threads, "has_memory_limit", lambda: False)
     write(Load("kv", 45_000, keys=100), 1, tmp_path / "h.jsonl")
