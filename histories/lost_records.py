@@ -5,6 +5,7 @@ operations have no record yet. But a client runs one operation at a time, so eac
 recorded one of its client.
 """
 
+import re
 from bisect import bisect_right
 from collections.abc import Callable, Sequence
 from functools import partial
@@ -13,10 +14,12 @@ from typing import Final
 
 from .columns import NO_TIME
 from .field_mapping import FieldMapping
-from .formats.detect import first_object
 from .formats.parsers.lines import Record, Source
 from .history import History
 from .source import LastLine, Truncation
+
+_OWN_HEADER: Final = rb'\s*[^\n]{0,200}"format"\s*:\s*"splitbrain"'
+"""Matches the first line of a history that a run has written."""
 
 _SETTLED_OPERATIONS: Final = 100
 """If no new client appears in this many final operations, a record without a readable client is from a known one."""
@@ -57,7 +60,7 @@ def _shows_pending_operations(history: History, data: bytes) -> bool:
         return history.source.shows_pending
     mapping = history.reading
     if mapping is None:
-        return first_object(data).get("format") == "splitbrain"
+        return re.match(_OWN_HEADER, data) is not None
     if mapping.invocations:
         return history.columns.lines is None or not _may_lack_clients(history, history.columns.lines[0])
     return mapping.format in ("events", "elle", "jepsen", "jepsen-log") and b"invoke" in data

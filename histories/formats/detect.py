@@ -17,7 +17,7 @@ from splitbrain.support.advice import spelled
 from .. import archives
 from ..field_mapping import OWN_MODEL, Options
 from ..history import History
-from .parsers.lines import UNDECODABLE
+from .parsers.lines import EXAMPLE_RECORD, UNDECODABLE
 
 if TYPE_CHECKING:
     from .rows.table import Table
@@ -32,8 +32,6 @@ Spellings: TypeAlias = dict[int, dict[str, str]]
 """Line -> field -> the original text of a cell, such as `1.10`, for records that were converted to JSON Lines."""
 
 _JEPSEN_MESSAGE: Final = r"\b(?:INFO|WARN|ERROR)\s[^\n]{0,100}\sjepsen\.(?:core|cli|db)[: ]"
-
-EXAMPLE: Final = '{"client": 0, "op": "write", "value": 3, "start": 1000, "end": 2000}'
 
 
 def require_format(name: str) -> None:
@@ -141,7 +139,7 @@ def detect(path: str, data: bytes) -> str:
     elif len(fields) > 2 or any(isinstance(value, dict) for value in first.values()):
         return "records"
     else:
-        reason = f"unrecognized history format: write one line per operation, as in {EXAMPLE}"
+        reason = f"unrecognized history format: write one line per operation, as in {EXAMPLE_RECORD}"
     raise HistoryError(reason, path, line_number)
 
 

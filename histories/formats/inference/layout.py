@@ -11,10 +11,10 @@ from typing import Any, Final
 from splitbrain.errors import HistoryError, NoTimesError
 
 from ...field_mapping import spelled_fields
-from ..detect import EXAMPLE
 from ..field_names import EXPORTED_COLUMNS, candidate_meanings, fields_suggesting
 from ..mapping.fault_records import fault_rows
 from ..mapping.layout import functions_of
+from ..parsers.lines import EXAMPLE_RECORD
 from ..parsers.times import is_time
 from ..rows.table import Table, values_at
 from ..vocabulary import UNITS, normalize_name
@@ -39,7 +39,7 @@ def infer_layout(builder: MappingBuilder, table: Table) -> None:
     f = functions_of(builder.build(), table)
     if not any(f):
         if not builder.is_user_specified("f") and not any(map(_may_name_operations, search.columns.items())):
-            why = f"no field holds operation names: write one line per operation, as in {EXAMPLE}"
+            why = f"no field holds operation names: write one line per operation, as in {EXAMPLE_RECORD}"
             raise HistoryError(why, table.source.path)
         raise search.missing_field_error("the operation name", "f=NAME")
 
