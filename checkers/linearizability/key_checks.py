@@ -255,7 +255,8 @@ def decide(
     stop: bytearray | None = None,
 ) -> EngineResult:
     """Check the relevant operations of one object. Verify any linearization before returning it."""
-    from .verify import VerificationTimeoutError, is_linearization
+    from ..time_limit import TooLongError
+    from .verify import is_linearization
 
     model = model.specialised(operations) if model.specialised else model
     clock = Deadline(budget if stop is None else replace(budget, stop=stop))
@@ -264,7 +265,7 @@ def decide(
         if result.validity is not Validity.VALID or is_linearization(model, operations, result.order, clock):
             return result
         reason = "the engine returned an invalid linearization, which is a bug in the checker"
-    except VerificationTimeoutError:
+    except TooLongError:
         reason = f"an order was found, but could not be verified in time: increase {TIME_OPTION}"
     return structs.replace(result, validity=Validity.UNKNOWN, reason=reason)
 

@@ -56,15 +56,15 @@ def replay_of(model: Model, operations: Sequence[Operation]) -> Replay:
             from ..models.transactions import keys
 
             return _Map(model, keys, lambda key: key)
-    return WholeStates(model)
+    return WholeStates(model, (model.initial,))
 
 
 class WholeStates:
     """Replays any model. A nondeterministic one can be in several states."""
 
-    def __init__(self, model: Model) -> None:
+    def __init__(self, model: Model, states: tuple[State, ...]) -> None:
         self._model = model
-        self._states: tuple[State, ...] = (model.initial,)
+        self._states = states
 
     def apply(self, operation: Operation) -> bool:
         states = [following for state in self._states for following in self._model.after(state, operation)]

@@ -19,14 +19,14 @@ from msgspec import Struct
 from splitbrain.histories.operation import Operation
 
 from ...models.model import Model, State
-from ...models.values import canonical
+from ...time_limit import TooLongError
 from ...verdict import Validity, weakened
 from ..engines.choose import decide
 from ..prepare import relevant
 from ..remaining_budget import Deadline
-from ..replay import replay_of
+from ..replay import WholeStates, replay_of
 from ..ties import with_client_order
-from ..verify import VerificationTimeoutError, is_linearization, until_deadline
+from ..verify import is_linearization, until_deadline
 from .dead_end import DeadEnd, DeadEndSearch, return_of
 
 WINDOW_OPERATIONS: Final = 60
@@ -86,7 +86,7 @@ def longest_order(
         proposed, stuck = _until_first_failure(model, operations, before, clock, suspect)
         model = model.specialised(operations) if model.specialised else model
         order = _accepted_prefix(model, proposed, clock)
-    except VerificationTimeoutError:
+    except TooLongError:
         return None
     if stuck is not None:
         order = _to_dead_end(model, operations, before, order, stuck, clock)
@@ -135,7 +135,7 @@ def _until_first_failure(
             awaited = {later: earlier for later, earlier in before.items() if earlier in present}
             result = decide(with_client_order(fitted, awaited), part, clock.left())
         if result.validity is Validity.UNKNOWN or clock.spent():
-            raise VerificationTimeoutError
+            raise TooLongError
         return result.order if result.validity is Validity.VALID else None
 
     possible, impossible = 0, len(returns) + 1  # Response counts of a linearizable and a failing prefix.
@@ -181,14 +181,12 @@ def _accepted_prefix(model: Model, proposed: Sequence[Operation], clock: Deadlin
 
 
 def _points(model: Model, states: tuple[State, ...], operations: Iterable[Operation]) -> Iterator[Point]:
+    replay = WholeStates(model, states)
     for operation in operations:
-        after = tuple(following for state in states for following in model.after(state, operation))
-        if len(after) > 1:
-            after = tuple({canonical(state): state for state in after}.values())
-        if not after:
+        before = replay.states()
+        if not replay.apply(operation):
             return
-        yield Point(operation, states, after)
-        states = after
+        yield Point(operation, before, replay.states())
 
 
 def _to_dead_end(
