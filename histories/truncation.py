@@ -63,8 +63,8 @@ class _Files(Struct, frozen=True):
         if WITHOUT_LAST_LINE in more:
             ignored = {**dict.fromkeys(self.lines, ""), **ignored}
         options = {key: value for key, value in {**options, **more}.items() if key != WITHOUT_LAST_LINE}
-        kept = {path: self.contents[path][: self.lines[path].start] for path in ignored}
-        history = self.read({**self.contents, **kept}, options)
+        shortened = {path: self.contents[path][: self.lines[path].start] for path in ignored}
+        history = self.read({**self.contents, **shortened}, options)
         if history.source.last_line and len(self.contents) == 1:  # The parser has found an unclosed record.
             return history
         doubtful = [

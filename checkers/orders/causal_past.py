@@ -56,8 +56,10 @@ class CausalPast:
         self._clocks: list[dict[int, int]] = [{}] * len(operations)
         """Per operation, the last causally preceding position in each other lane. Equal clocks may be shared."""
         self._rank = dict(zip(order, range(len(order)), strict=True))
-        horizons = [0] * len(order) if keeps_all or self.unordered else self._horizons(order)
-        for position in () if self.unordered else order:
+        if self.unordered:
+            return
+        horizons = [0] * len(order) if keeps_all else self._horizons(order)
+        for position in order:
             for after in self.following[position]:
                 self._propagate_clock(position, after, horizons[self._rank[after]])
 

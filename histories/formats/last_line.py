@@ -41,7 +41,7 @@ class OpenLine(Struct, frozen=True):
     """The offset of its record."""
     number: int
     damage: str = ""
-    """What shows that it is truncated, or "" if it may be whole."""
+    """The sign that the line is truncated, or "" if it may be whole."""
 
 
 def open_line(data: bytes) -> OpenLine | None:

@@ -81,8 +81,8 @@ def workload_names(options: CheckOptions, history: History) -> dict[str, str]:
     for f in sorted(unknown):
         standard = inferred.get(f) or operation(f)
         synonyms = next((pair for pair in _SYNONYMS if standard in pair), ())
-        for name in [name for name in (standard, *synonyms) if name in supported][:1]:
-            names[f] = name
+        if matches := [name for name in (standard, *synonyms) if name in supported]:
+            names[f] = matches[0]
     return names
 
 

@@ -114,7 +114,7 @@ def shorten(token: str) -> str:
 
 
 EXAMPLE_RECORD: Final = '{"client": 0, "op": "write", "value": 3, "start": 1000, "end": 2000}'
-"""What messages suggest for a file without operations."""
+"""The record that error messages suggest for a file without operations."""
 
 CUT_OFF: Final = "not JSON: cut off"
 _NO_TEXT: Final = "not UTF-8 text"

@@ -60,12 +60,13 @@ def _suspects(operations: Sequence[Operation]) -> Iterator[tuple[Value, Operatio
     for _, is_return, operation in sorted(events, key=lambda event: event[:2]):
         if operation.f != "read":
             form = canonical(operation.input)
-            if not is_return:
-                (skipped.add if open_updates[form] else skipped.discard)(form)
-            open_updates[form] += -1 if is_return else 1
             if is_return:
+                open_updates[form] -= 1
                 last_updates[form] = operation
                 (expected.add if operation.f == "add" else expected.discard)(form)
+            else:
+                (skipped.add if open_updates[form] else skipped.discard)(form)
+                open_updates[form] += 1
             continue
         differing = expected ^ elements_of(_response(operation))
         settled = [form for form in differing - skipped if not open_updates[form]]
