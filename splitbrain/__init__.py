@@ -21,7 +21,7 @@ import sys as _sys
 from importlib import import_module
 from typing import TYPE_CHECKING
 
-__version__ = "0.12.0"
+__version__ = "0.13.0"
 
 if TYPE_CHECKING:
     from .bench.campaign.grouping.dataframe import campaign_results as campaign_results
