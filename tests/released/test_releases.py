@@ -30,7 +30,7 @@ NOW_CRASHES = '"$U/tested_ledger.py" --world simulated --faults "$U/plan.json"'
 """This server appends behind the zeros that ext4 can leave in its log, and then cannot read the log. It passes only on
 the former disk, which left none."""
 READS_LATEST = re.compile(" latest|replay --")
-IN_ONE_FOLDER = ["0.6", "0.7", "0.7-failures", "0.8", "0.9", "0.10", "0.11", "0.12"]
+IN_ONE_FOLDER = ["0.6", "0.7", "0.7-failures", "0.8", "0.9", "0.10", "0.11", "0.12", "0.13"]
 """The releases whose command lines build on each other."""
 RELEASES = sorted(path.parent for path in Path(__file__).parent.glob("*/commands.txt"))
 
