@@ -118,9 +118,10 @@ def run_night(project: Path, arguments: Sequence[str], log: str) -> Document:
     ]
     result = subprocess.run(command, cwd=project, capture_output=True, text=True)
     (project / f"{log}.log").write_text(result.stderr + result.stdout)
-    if not result.stdout:
+    document = json.loads(result.stdout or "{}")  # After an error, release 0.12 prints nothing.
+    if not document or document["kind"] == "error":
         raise click.ClickException(result.stderr)
-    return json.loads(result.stdout)
+    return document
 
 
 def bugs_of(example: Document, campaign: Campaign, bugs: Sequence[str]) -> set[str]:

@@ -108,9 +108,10 @@ def measure(bug: Bug, command: str, folder: Path) -> Iterator[Row]:
         line = [command, *arguments, "--json", "--runs-dir", str(folder / label)]
         result = subprocess.run(line, cwd=project, capture_output=True, text=True)
         (folder / f"{label}.log").write_text(result.stderr + result.stdout)
-        if not result.stdout:
+        document = json.loads(result.stdout or "{}")  # After an error, releases up to 0.12 print nothing.
+        if not document or document["kind"] == "error":
             raise click.ClickException(f"{shlex.join(line)}\n{result.stderr}")
-        return json.loads(result.stdout)
+        return document
 
     bug.write_project(project)
     splitbrain("found", "run", *bug.system.split(), *SEARCH, "--shrink")

@@ -189,9 +189,10 @@ def _check(path: Path, *options: str) -> dict[str, Any]:
         code = run(["check", "--json", "--time", "2s", *options, str(path)])
     if code == BAD_INPUT:
         message = err.getvalue()
-        assert out.getvalue() == "", path.read_bytes()
+        error = json.loads(out.getvalue())
+        assert (error["kind"], error["exit_code"]) == ("error", BAD_INPUT), path.read_bytes()
+        assert message == f"splitbrain: {error['message']}\n", message
         assert message.startswith(f"splitbrain: {path}"), message
-        assert message.endswith("\n"), message
         assert message[:-1].isprintable(), message
         assert len(message) < 2000, message
         return {}

@@ -70,7 +70,8 @@ def test_printed_options_give_the_printed_verdicts(
 
     def checked(options: str = "") -> Any:
         run(["check", str(path), "--json", *shlex.split(options)])
-        return json.loads(capsys.readouterr().out or "null")
+        printed = json.loads(capsys.readouterr().out)
+        return None if printed.get("kind") == "error" else printed
 
     for number in range(int(800 * share)):
         path.write_text(generate_file(f"back.{number}", number % 2 == 0).text)
