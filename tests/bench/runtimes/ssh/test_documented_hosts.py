@@ -91,7 +91,8 @@ def test_a_host_that_cannot_load_the_uploaded_msgspec_uses_the_advised_venv(run,
 
 @pytest.mark.long
 def test_a_noexec_folder_is_reported_only_if_it_is_in_the_way(run, hosts: ProxiedHosts, project: Path) -> None:
-    hosts.administer("mount -o remount,noexec /tmp")
+    # Without `bind`, mount repeats the owner's uid, which does not exist in the namespace of a user other than root.
+    hosts.administer("mount -o remount,bind,noexec /tmp")
     assert "db1: /tmp is mounted noexec, so the uploaded msgspec" in run(f"kvstore.py {ONE_SERVER}", BAD_INPUT)
 
     install_msgspec(hosts)
