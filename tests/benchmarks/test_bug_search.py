@@ -16,6 +16,7 @@ from splitbrain import Test, run
 from splitbrain.bench.campaign.execution.job import Job, run_job
 from splitbrain.bench.campaign.execution.plan import CampaignPlan
 from splitbrain.bench.campaign.execution.search_jobs import SearchJobs
+from splitbrain.bench.search.strategies import STRATEGIES
 from splitbrain.errors import UsageError
 
 BUG = KnownBug("lost", "store", "a write is lost", "", "lost_after_power_failure", test={})
@@ -116,11 +117,13 @@ def store(flaw):
 @pytest.mark.long
 def test_a_resumed_search_has_the_runs_of_a_campaign(tmp_path):
     plan = CampaignPlan(tests=(Job(test=store("none")),))
-    jobs = SearchJobs(plan.tests, tmp_path, only=["aimed", "drawn"])
+    enabled = ["aimed", "drawn"]
+    disabled = [kind for kind in STRATEGIES if kind not in enabled]
+    jobs = SearchJobs(plan.tests, tmp_path, only=enabled)
     for number in range(4):
         row = run_job(jobs.planned(plan.job(number)))
         jobs.on_result(row)
-        [attempt] = search(BUG, store("none"), tmp_path / "search.jsonl", number + 1, without=["walk", "stall"])
+        [attempt] = search(BUG, store("none"), tmp_path / "search.jsonl", number + 1, without=disabled)
         assert (attempt.verdict, attempt.work, attempt.coverage) == (row.grade, row.effort.work, row.sites)
     assert attempt.test.plan.aim.tried  # The last run depended on a stored one.
 
