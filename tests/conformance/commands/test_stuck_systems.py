@@ -83,7 +83,8 @@ def test_every_command_fails(kind, defect, command, cli):
         assert "INVALID  no service" in done.stdout
     else:
         summary = json.loads(cli(COMMANDS[command], *words_of(**arguments), "--json", expect=1).stdout)
-        assert {group["name"] for group in summary["causes"]} == {"liveness"}
+        failures = [group for group in summary["causes"] if group["grade"] != "vacuous"]  # A run may draw no write.
+        assert {group["name"] for group in failures} == {"liveness"}
 
 
 def test_a_declaration_excuses_a_few_such_runs_and_the_summary_counts_them(cli):
