@@ -133,9 +133,12 @@ class TestDeepRaftBugs:
         tests = (Test(str(require(MORERAFT)), bug=bug, seed=seed) for seed in range(40))
         assert any("linearizable" in dense_job(test)[0].found_by for test in tests)
 
-    def test_a_campaign_measures_the_failure_rate_with_new_walks(self, tmp_path, cli):
+    def test_the_next_campaign_reproduces_the_failures_of_walks(self, tmp_path, cli):
+        def failed_rows(name):
+            lines = [line for path in tmp_path.glob(f"runs/*/{name}") for line in path.read_text().splitlines()]
+            return [row for row in map(json.loads, lines) if row.get("found_by")]
+
         cli("campaign --bug figure-8 --seeds 50 --seed 1 --no-shrink", require(MORERAFT), expect=1)
-        rows = [
-            json.loads(line) for path in tmp_path.glob("runs/*/repeats.jsonl") for line in path.read_text().splitlines()
-        ]
-        assert any(row["found_by"] for row in rows if row.get("effort", {}).get("steps"))
+        walks = {row["seed"] for row in failed_rows("results.jsonl") if row["effort"]["kind"] == "dense"}
+        cli("campaign --bug figure-8 --seeds 1 --seed 100 --no-shrink", MORERAFT, expect=1)
+        assert walks & {row["seed"] for row in failed_rows("repeats.jsonl")}
