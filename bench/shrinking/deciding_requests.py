@@ -12,7 +12,7 @@ from itertools import islice
 
 from msgspec.structs import replace
 
-from splitbrain.checkers.models.stale_or_lost import LOST, MAYBE_STALE, UNDECIDED
+from splitbrain.checkers.models.stale_or_lost import LOST, MAYBE_STALE, UNDECIDED, VANISHED
 from splitbrain.histories.operation import Operation
 from splitbrain.reports.formatting.named_values import atoms
 from splitbrain.reports.formatting.operation_values import written
@@ -33,6 +33,8 @@ def with_deciding_requests(original: RunResult, attempt: RunResult) -> Iterator[
         propose = _as_lost_write
     elif wanted in MAYBE_STALE and found == LOST:
         propose = _as_stale_read
+    elif wanted in MAYBE_STALE and found == VANISHED:
+        propose = _with_later_read
     else:
         return
     failure = failure_of(attempt)
@@ -67,6 +69,13 @@ def _as_stale_read(original: RunResult, attempt: RunResult, test: Test, culprit:
         return
     for write in islice(_unused(original, test, ("write", "put")), 1):
         yield replace(test, requests=(*test.requests, Request(write.f, key, write.input, thread), read))
+
+
+def _with_later_read(original: RunResult, attempt: RunResult, test: Test, culprit: Operation) -> Iterator[Test]:
+    """Repeat the culprit after the recovery. An unacknowledged write has not vanished if that read sees it again."""
+    if culprit.f in READS:
+        read = Request(culprit.f, culprit.key, culprit.input, culprit.process % test.clients)
+        yield replace(test, requests=(*test.requests, read))
 
 
 def _instead_of(culprit: Operation, new: Request, attempt: RunResult, test: Test) -> Iterator[Test]:
