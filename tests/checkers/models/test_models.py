@@ -11,6 +11,7 @@ from splitbrain.checkers.models.model import State
 from splitbrain.checkers.models.values import canonical, format_model_value, same
 from splitbrain.checkers.verdict import Validity
 from splitbrain.errors import HistoryError, UsageError
+from splitbrain.histories.event import Completion, Invocation
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Outcome, Value
 
@@ -231,3 +232,14 @@ def test_operations_are_described_in_a_line(done: Operation, text: str) -> None:
 
 def test_format_model_value() -> None:
     assert format_model_value((None, True, 'a"b', 2)) == '(nil, true, "a\\"b", 2)'
+
+
+def test_a_counter_with_a_malformed_update_is_bad_input_although_its_read_is_wrong() -> None:
+    events = [
+        Invocation(operation=0, process=0, f="inc", input="none", time=0),
+        Completion(operation=0, process=0, outcome="ok", time=1),
+        Invocation(operation=1, process=0, f="read", time=2),
+        Completion(operation=1, process=0, outcome="ok", output="none", time=3),
+    ]
+    with pytest.raises(HistoryError, match="the input of inc must be an integer"):
+        check(History.from_events(events), model="counter")

@@ -30,11 +30,12 @@ def decide(model: Model, operations: Sequence[Operation]) -> Solution:
     Raise InapplicableError if the steps differ or are 0, if a step returns the new value, or if the counter is set.
     """
     initial = cast("int", model.initial)
+    # The signed amounts come first: if one is not a number, the history was misread, and no conflict can be trusted.
+    changes = {change(each) for each in operations if each.f not in ("read", "set")}
     split = reads_and_steps(operations)
     if isinstance(split, Conflict):
         return split
     reads, steps = split
-    changes = {change(each) for each in steps}  # The signed amounts.
     if len(changes) > 1 or 0 in changes:
         conflict = _out_of_bounds(initial, reads, steps)
         if conflict is not None:
