@@ -1,6 +1,6 @@
 """What the models allow, and what they say of operations."""
 
-from itertools import count
+from itertools import count, product
 
 import pytest
 from msgspec.structs import replace
@@ -234,12 +234,23 @@ def test_format_model_value() -> None:
     assert format_model_value((None, True, 'a"b', 2)) == '(nil, true, "a\\"b", 2)'
 
 
-def test_a_counter_with_a_malformed_update_is_bad_input_although_its_read_is_wrong() -> None:
-    events = [
-        Invocation(operation=0, process=0, f="inc", input="none", time=0),
-        Completion(operation=0, process=0, outcome="ok", time=1),
-        Invocation(operation=1, process=0, f="read", time=2),
-        Completion(operation=1, process=0, outcome="ok", output="none", time=3),
-    ]
-    with pytest.raises(HistoryError, match="the input of inc must be an integer"):
-        check(History.from_events(events), model="counter")
+def grade_of(model: str, *calls: tuple[str, Value, Value]) -> str:
+    """Check sequential calls, each a function with its input and output."""
+    events = []
+    for number, (f, given, output) in enumerate(calls):
+        events.append(Invocation(operation=number, process=number, f=f, input=given, time=2 * number))
+        events.append(Completion(operation=number, process=number, outcome="ok", output=output, time=2 * number + 1))
+    try:
+        return check(History.from_events(events), model=model).grade
+    except HistoryError:
+        return "bad input"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["semaphore:2" if name == "semaphore" else name for name in MODELS])
+def test_a_history_with_a_malformed_input_is_never_a_violation(name: str) -> None:
+    """Such a history was probably misread, so its other responses prove nothing."""
+    functions, values = sorted(by_name(name).functions), (None, "none", 1, (1, 2))
+    malformed = [call for call in product(functions, values, [None]) if grade_of(name, call) == "bad input"]
+    for first, second in product(malformed, product(functions, (None, 1), values)):
+        assert "invalid" not in (grade_of(name, first, second), grade_of(name, second, first)), (first, second)
