@@ -83,8 +83,11 @@ def test_every_command_fails(kind, defect, command, cli):
         assert "INVALID  no service" in done.stdout
     else:
         summary = json.loads(cli(COMMANDS[command], *words_of(**arguments), "--json", expect=1).stdout)
-        failures = [group for group in summary["causes"] if group["grade"] != "vacuous"]  # A run may draw no write.
-        assert {group["name"] for group in failures} == {"liveness"}
+        groups = summary["causes"]
+        if (kind, defect) == ("maelstrom", "key"):  # One of its runs draws no write, and is inconclusive.
+            assert summary["grades"].get("vacuous", 0) <= 1
+            groups = [group for group in groups if group["grade"] != "vacuous"]
+        assert {group["name"] for group in groups} == {"liveness"}
 
 
 def test_a_declaration_excuses_a_few_such_runs_and_the_summary_counts_them(cli):
