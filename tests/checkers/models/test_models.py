@@ -4,6 +4,7 @@ from itertools import count, product
 
 import pytest
 from msgspec.structs import replace
+from samples.valid_histories import sequential_history
 
 from splitbrain import check
 from splitbrain.checkers.models import MODELS, NoModelError, by_name, infer
@@ -11,7 +12,6 @@ from splitbrain.checkers.models.model import State
 from splitbrain.checkers.models.values import canonical, format_model_value, same
 from splitbrain.checkers.verdict import Validity
 from splitbrain.errors import HistoryError, UsageError
-from splitbrain.histories.event import Completion, Invocation
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Outcome, Value
 
@@ -236,12 +236,8 @@ def test_format_model_value() -> None:
 
 def grade_of(model: str, *calls: tuple[str, Value, Value]) -> str:
     """Check sequential calls, each a function with its input and output."""
-    events = []
-    for number, (f, given, output) in enumerate(calls):
-        events.append(Invocation(operation=number, process=number, f=f, input=given, time=2 * number))
-        events.append(Completion(operation=number, process=number, outcome="ok", output=output, time=2 * number + 1))
     try:
-        return check(History.from_events(events), model=model).grade
+        return check(sequential_history(calls), model=model).grade
     except HistoryError:
         return "bad input"
 
