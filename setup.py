@@ -170,7 +170,7 @@ setup(
     if repository
     else {},
     install_requires=dependencies(),
-    options={} if IS_FREE_THREADED else {"bdist_wheel": {"py_limited_api": "cp311"}},
+    options={} if IS_FREE_THREADED else {"bdist_wheel": {"py_limited_api": "cp315"}},
     packages=list(packages),
     package_dir={"": "src"} if editable else packages,
     include_package_data=False,

@@ -13,7 +13,6 @@ from pathlib import Path
 from signal import SIGTERM
 from typing import Any, Final
 
-from splitbrain.compat.flags import CompatFlags
 from splitbrain.errors import UsageError
 from splitbrain.support.units import SECOND, seconds_of
 from splitbrain.systems.database import SERVER, Group
@@ -64,21 +63,20 @@ class _LoadedProject:
     templates: Mapping[str, Template]
 
 
-def system_of(name: str, options: Mapping[str, str], workload: str | None, rules: CompatFlags | None = None) -> System:
+def system_of(name: str, options: Mapping[str, str], workload: str | None) -> System:
     """Return the system of a compose file for these options and this workload. Raises UsageError."""
     # `compose.yaml#cache` chooses the database for a bundled client.
     path, _, choice = name.partition("#")
-    rules = rules or CompatFlags()
     with at_key(path):
-        loaded = _load(Path(path), options, rules)
+        loaded = _load(Path(path), options)
         if workload in (None, TESTS) or ":" in workload:  # A name with a colon is a user's `module:attribute`.
             return _with_tests(loaded, options.get(TEMPLATE_OPTION, ""))
-        return _with_bundled_client(loaded, workload, choice, rules)
+        return _with_bundled_client(loaded, workload, choice)
 
 
 def hashes_of(name: str, options: Mapping[str, str]) -> dict[str, str]:
     """Return short hashes of the test programs, images and service settings, keyed by description."""
-    loaded = _load(Path(name.partition("#")[0]), options, CompatFlags())
+    loaded = _load(Path(name.partition("#")[0]), options)
     hashes: dict[str, str] = {}
     # If several templates have a program of one name, stored runs know the last one by that plain name.
     for template_name, template in reversed(list(loaded.templates.items())):
@@ -96,12 +94,12 @@ def _hash(data: bytes) -> str:
     return hashlib.sha256(data).hexdigest()[:16]
 
 
-def _load(path: Path, options: Mapping[str, str], rules: CompatFlags) -> _LoadedProject:
+def _load(path: Path, options: Mapping[str, str]) -> _LoadedProject:
     project = read(path, options)
     images, containers = {}, {}
     for name, service in project.services.items():
         with project.setup_errors.collecting(name):
-            images[name] = _image_of(service, project, rules)
+            images[name] = _image_of(service, project)
             containers[name] = container_of(service, images[name])
             if not containers[name].command:
                 raise UsageError("neither the service nor its image has a command: add `command`")
@@ -120,7 +118,7 @@ def _load(path: Path, options: Mapping[str, str], rules: CompatFlags) -> _Loaded
     return _LoadedProject(project, images, containers, templates)
 
 
-def _image_of(service: Service, project: Project, rules: CompatFlags) -> Image:
+def _image_of(service: Service, project: Project) -> Image:
     paths = project.settings.images
     archives = [project.folder / path for path in ([paths] if isinstance(paths, str) else paths)]
     names = _names_of_image(service, project)
@@ -128,7 +126,7 @@ def _image_of(service: Service, project: Project, rules: CompatFlags) -> Image:
         return image
     # A service without `build` may name the image that another service builds.
     builders = (other for other in project.services.values() if other.build and _share_image(other, service, project))
-    return fallback_image(replace(service, build=service.build or next(builders, service).build), rules)
+    return fallback_image(replace(service, build=service.build or next(builders, service).build))
 
 
 def _names_of_image(service: Service, project: Project) -> list[str]:
@@ -164,7 +162,7 @@ def _with_tests(loaded: _LoadedProject, template_name: str) -> System:
     )
 
 
-def _with_bundled_client(loaded: _LoadedProject, workload: str, choice: str, rules: CompatFlags) -> System:
+def _with_bundled_client(loaded: _LoadedProject, workload: str, choice: str) -> System:
     # A client for `register` also supports `read_write`, for example, which uses a subset of its operations.
     base_workload = next((name for name, included in INCLUDED.items() if workload in included), workload)
     client, database_services = client_for(base_workload, loaded.project.services, choice)
@@ -173,7 +171,7 @@ def _with_bundled_client(loaded: _LoadedProject, workload: str, choice: str, rul
     database_groups = {base_application.services[name].group for name in database_services}
     groups = {name: replace(group, clients=name in database_groups) for name, group in base_application.groups.items()}
     application = WithBundledClient(**vars(replace(base_application, groups=groups)), client=client)
-    options = {**_options_of(loaded), **bundled.option_values(rules)}
+    options = {**_options_of(loaded), **bundled.option_values()}
     system = _system(
         loaded, application, workloads=bundled.system.workloads, options=options, defaults=bundled.system.defaults
     )

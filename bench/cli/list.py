@@ -11,7 +11,6 @@ import click
 from splitbrain.checkers.consistency import levels as consistency_levels
 from splitbrain.checkers.models.catalogue import CHECKERS, MODELS
 from splitbrain.checkers.transactions.levels import DEFINITIONS
-from splitbrain.compat.flags import CompatFlags
 from splitbrain.errors import UsageError
 from splitbrain.nemesis.family import FAMILIES
 from splitbrain.nemesis.selection import KINDS as KINDS_OF_FAULTS
@@ -193,7 +192,7 @@ def options(name: str) -> list[Document]:
         click.echo("No options")
     for option, values in system.options.items():
         # A cluster that is already running may support fewer values than one that Splitbrain starts.
-        running = client.option_values(CompatFlags()).get(option, ()) if client else values
+        running = client.option_values().get(option, ()) if client else values
         note = "" if running == values else f"  (in a running cluster: {' | '.join(running) or 'not available'})"
         click.echo(printable(f"  {option} = {' | '.join(values)}{note}"))
     if system.knobs:

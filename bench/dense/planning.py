@@ -26,7 +26,7 @@ MIN_WEIGHT_FACTOR: Final = 0.2
 
 def supports_walks(test: Test) -> bool:
     """Whether the test simulates Python nodes under partitions, with a bundled workload of reads and writes."""
-    if not test.rules.has_dense_search or test.schedule or not runtime_kind_for(test).is_deterministic:
+    if test.schedule or not runtime_kind_for(test).is_deterministic:
         return False
     system, _ = resolve(test)
     if system.fault_model.foreign or test.beyond_tolerance or deploy(system, test).platform is not None:

@@ -86,7 +86,7 @@ class ClientPool:
         stops_at_violation = test.heal_on_violation and not test.requests
         # The runner ends the fault phase once this checker sees a violation.
         self.live_checker = LiveChecker(workload.checkers, False) if stops_at_violation else None
-        if self.live_checker is not None and test.rules.bounds_early_heal:
+        if self.live_checker is not None:
             self.live_checker.bound_work()
         self._timeout_limits: dict[int, int] = {}
         """The timeout of each active `clients.timeout` fault, by unit id."""

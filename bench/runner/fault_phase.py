@@ -36,7 +36,6 @@ from .controllers.interface import FaultController
 from .controllers.outage import OutageController, OutageRequests
 from .controllers.plan_clock import NEVER, PlanClock
 from .controllers.scenario import ScenarioController
-from .former_triggers import with_former_triggers
 from .plan_kind import plan_kind
 from .prepared_run import deploy
 from .requests.backoff import Backoff
@@ -53,8 +52,6 @@ def build_fault_phase(
     test: Test, system: System, workload: Workload, calls: Calls, plan: Plan
 ) -> "tuple[FaultPhase, Generator]":
     """Build the fault phase, and the generator of the clients' requests during it."""
-    if test.schedule and not test.rules.triggers_select_roles:
-        plan = with_former_triggers(plan)
     outline = plan.outline
     pace = int(workload.pace(test) * outline.stretch)  # the mean time between requests, longer for a slow system
     real_time = not kind_of(system, test).is_deterministic
@@ -133,7 +130,7 @@ def _startup_wait(test: Test, system: System, length: int, *, real_time: bool) -
     """Return None if the run never waits: its requests are fixed, the user limits its real time, or it need not."""
     model = system.fault_model
     is_fixed = test.requests or (real_time and not test.open_ended)
-    if is_fixed or not (test.rules.waits_for_startup and starts_take_time(system) and serves_during_faults(model)):
+    if is_fixed or not (starts_take_time(system) and serves_during_faults(model)):
         return None
     limit = model.liveness or DEFAULT_LIVENESS_NS
     return StartupWait(test.servers, length, model.failover, limit)
@@ -144,7 +141,7 @@ def _paced(requests: Generator, test: Test, workload: Workload, calls: Calls, pa
     if test.requests:
         return Timetable(request for request in test.requests if request.at is not None)
     # An application's test suite is one long operation, which starts without the usual random delay.
-    is_suite = workload.measure_suite is not None and not calls.warms_up and test.rules.runs_as_docker
+    is_suite = workload.measure_suite is not None and not calls.warms_up
     random = stream(test.seed, "workload", "pace")
     return Stagger(pace, random, Limit(test.operations, requests), at_once=is_suite)
 
@@ -163,7 +160,7 @@ def _key_guard(test: Test, system: System, workload: Workload, calls: Calls) -> 
     It applies only to a simulated database with several replicas and keys, and not to fixed faults or requests.
     """
     is_fixed = test.requests or test.schedule
-    if is_fixed or not (test.rules.guards_keys and system.database and system.fault_model.traced):
+    if is_fixed or not (system.database and system.fault_model.traced):
         return None
     reads = reads_of(workload, calls)
     contacts = contacts_of(test, system)

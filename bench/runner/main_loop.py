@@ -143,4 +143,4 @@ def _finish(runner: Runner, runtime: Runtime, findings: Sequence[Finding]) -> En
 
 def _stops_at_symptoms(prepared: PreparedRun) -> bool:
     """Whether a crash or a liveness failure also stops the run early, as for simulated external programs."""
-    return prepared.kind.is_expensive and prepared.test.rules.stops_at_symptoms
+    return prepared.kind.is_expensive

@@ -104,7 +104,7 @@ def families(test: Test, system: System, deployment: Deployment, kind: RuntimeKi
     if kind.fault_planner is not None:  # A running cluster has its own fault types and planner.
         return kind.fault_planner.families(system, test)
     model = system.fault_model.among(deployment.groups)
-    expand = partial(parse, model=model, beyond_tolerance=test.beyond_tolerance, version=test.planner)
+    expand = partial(parse, model=model, beyond_tolerance=test.beyond_tolerance)
     in_schedule = _families_of(test.schedule)
     names = in_schedule or expand(test.faults)
     implied = expand(SWARM) if not in_schedule and is_swarm(test.faults) else ()
@@ -112,7 +112,7 @@ def families(test: Test, system: System, deployment: Deployment, kind: RuntimeKi
     require_families(kind.capabilities(test), [*named, *_without_storage_faults(implied)], network_advice)
 
     request_faults = [name for name in names if primitive_of(name) is Primitive.REQUESTS]
-    if request_faults and not (has_compound_operations(model) and test.rules.runs_as_docker):
+    if request_faults and not has_compound_operations(model):
         raise UsageError(f"faults: {', '.join(request_faults)}: {Primitive.REQUESTS.value}")
     _require_declared_operations(test.schedule, model)
     if "stall" in in_schedule:
@@ -153,7 +153,7 @@ def provenance_of(test: Test) -> Provenance:
 
 
 def _resolved(test: Test) -> tuple[System, Workload, RuntimeKind]:
-    system = catalogue.system(test.system, test.world, test.workload, test.options, test.rules)
+    system = catalogue.system(test.system, test.world, test.workload, test.options)
     workload = catalogue.workload(test.workload, system)
     # A user's workload is named `module:attribute`, and may run on any system.
     if ":" not in test.workload and test.workload not in catalogue.supported_workloads(system):
@@ -213,7 +213,7 @@ def _expects_roles(test: Test, system: System) -> bool:
     database = system.database
     if database is None:
         return system.fault_model.leaders
-    return reports_roles(database) or (test.rules.infers_leader and database._rejects_as_follower)
+    return reports_roles(database) or database._rejects_as_follower
 
 
 def _planner_parameters(
@@ -223,7 +223,6 @@ def _planner_parameters(
     suite = _suite_length(test, workload)
     return Parameters(
         seed=test.seed,
-        version=test.planner,
         faults=test.faults,
         schedule=test.schedule,
         beyond_tolerance=test.beyond_tolerance,

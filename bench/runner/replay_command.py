@@ -128,7 +128,7 @@ def _defaults(test: Test) -> dict[str, object]:
     defaults = dict(defaults_of(test.system, explicit_workload, explicit_mode, test.options))
     if runtime_kind_for(test).is_deterministic:
         defaults["network"] = "loopback"  # what a database's `auto` stands for there
-    if test.rules.has_outages and not test.open_ended:
+    if not test.open_ended:
         del defaults["time"]  # Without --time the run could get longer.
     if test.is_timed:  # An explicit --time lifts the limit on operations.
         defaults["operations"] = UNCAPPED_OPERATIONS

@@ -27,7 +27,7 @@ from splitbrain.nemesis.family import type_of
 from splitbrain.nemesis.plan import Plan
 from splitbrain.reports.model.record import Finding, Liveness
 from splitbrain.support.units import SECOND
-from splitbrain.systems.stores.exchange import Exchange, with_trusted_status
+from splitbrain.systems.stores.exchange import Exchange
 from splitbrain.systems.system import System
 
 from ..checking.runs.finished_run import RunnerSummary
@@ -127,7 +127,6 @@ class Runner:
         self._first_final: int | None = None
         self._first_final_write: int | None = None
         self._exchanges: list[Exchange] = []  # the raw requests and responses of a `store()`
-        self._rates_bodies = test.rules.rates_bodies
         self._warm_up = None
         if system.database is not None:
             # This module loads the protocols of `store()`, which Python nodes do not need.
@@ -302,9 +301,7 @@ class Runner:
         match event:
             case Completed():
                 if event.operation in self._pool.open:  # Otherwise it has timed out already.
-                    self._exchanges += (
-                        event.exchanges if self._rates_bodies else map(with_trusted_status, event.exchanges)
-                    )
+                    self._exchanges += event.exchanges
                     self._pool.respond(event, now)
             case Injected(unit, since):
                 self._outbox += self._faults.began(unit, now)

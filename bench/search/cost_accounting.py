@@ -23,7 +23,7 @@ def work_of(result: RunResult) -> int:
     record, servers = result.record, result.test.servers
     starts = servers + sum(len(effect.targets) for effect in record.effects if effect.family in KILLS)
     server_seconds = servers * (record.ended_at - record.started_at) // SECOND
-    is_enlarged = LARGE_VALUES in result.test.chosen and result.test.rules.rotates_search
+    is_enlarged = LARGE_VALUES in result.test.chosen
     operations = len(result.history) * (search_tuning.WORK_OF_LARGE_VALUE if is_enlarged else 1)
     return operations + search_tuning.WORK_OF_START * starts + search_tuning.WORK_OF_SECOND * server_seconds
 
@@ -42,7 +42,6 @@ class WorkLedger:
         position: SearchPosition,
         *,
         owns_files: bool,
-        charges_replacements: bool,
     ) -> None:
         self.stalls = stalls  # the suspension points tried so far
         self.pairs = Counter(position.pairs)  # the steps with each pair of an activity and a fault
@@ -52,7 +51,6 @@ class WorkLedger:
         self.churn_failures: set[str] = set()  # the keys of the failures that need no further localization
         self.kinds = tuple(shares)
         self.has_replacement = False
-        self._charges_replacements = charges_replacements
         self._shares = shares
         self._tried_sites = {*tried}
         self._point_weight = 1 if owns_files else search_tuning.APPLICATION_CRASH_POINT_COST
@@ -73,7 +71,7 @@ class WorkLedger:
         if kind == "aimed":
             self._is_exhausted = self._has_few_sites_left(coverage)
         penalty = search_tuning.NO_NEW_SITES_COST if kind == "aimed" and self._is_exhausted else 1
-        is_replacement = self._charges_replacements and kind in coverage.avoided
+        is_replacement = kind in coverage.avoided
         self.has_replacement |= is_replacement
         self._work["drawn" if is_replacement else kind] += work * penalty
         self._tried_sites.update(coverage.tried)

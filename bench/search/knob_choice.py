@@ -33,7 +33,7 @@ LOW_PART: Final = 1 / 3
 
 def open_knobs(test: Test) -> dict[str, Knob]:
     """Return the knobs that a search may vary: those that the test does not set, unless it is a recorded run."""
-    if not test.rules.has_dense_search or test.plan or test.requests or test.trace:
+    if test.plan or test.requests or test.trace:
         return {}
     return {name: knob for name, knob in resolve(test)[0].knobs.items() if name not in dict(test.options)}
 

@@ -32,7 +32,6 @@ from .churn.planning import is_store, supports_churn
 from .cost_accounting import WorkLedger
 from .coverage_table import CoverageTable, SearchPosition
 from .crash_points.planning import is_traced
-from .former_rotation import former_rotation
 from .rotation import RANDOM, Rotation, Variant
 from .search_strategy import PlannedRun, SearchState
 from .strategies import STRATEGIES
@@ -50,9 +49,7 @@ def kinds_of(test: Test) -> tuple[RunKind, ...]:
 def rotation_of(test: Test) -> Rotation:
     """Return the schedule of a test. A course kit sets its own shares, unless the user has chosen the fault types."""
     lab = resolve(test)[0].lab
-    if not test.rules.rotates_search:
-        schedule = former_rotation(test)
-    elif not is_traced(test):
+    if not is_traced(test):
         schedule = rotation.NODES
     elif lab is not None:
         schedule = rotation.LABS
@@ -85,15 +82,10 @@ class Scheduler:
         """The strategies of the first runs that are still to come."""
         shares = {kind: self._rotation.shares[kind] for kind in kinds if kind in self._rotation.shares}
         self._ledger = WorkLedger(
-            shares,
-            table.tried,
-            table.take_stall_points(),
-            table.position,
-            owns_files=is_store(test),
-            charges_replacements=test.rules.rotates_search,
+            shares, table.tried, table.take_stall_points(), table.position, owns_files=is_store(test)
         )
         self._is_traced = is_traced(test)  # external programs, as opposed to Python nodes or services
-        self._has_resized_runs = "drawn" in kinds and test.rules.has_dense_search and not self._is_traced
+        self._has_resized_runs = "drawn" in kinds and not self._is_traced
         self._planned_every = search_tuning.DENSE_EVERY if "dense" in kinds else search_tuning.NODE_CHURN_EVERY
         self._variants: list[Variant] = []
         """The variant of each run so far."""

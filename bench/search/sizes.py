@@ -42,7 +42,7 @@ def for_random_run(test: Test, earlier_runs: int, fixed: Collection[str], server
     Applications are not shortened, because they need long faults. An upgrade needs the whole run too.
     """
     system, workload = resolve(test)
-    if test.rules.has_dense_search and not system.fault_model.traced:
+    if not system.fault_model.traced:
         return with_servers(test, max(test.servers, servers), fixed)
     operations = search_tuning.FIRST_OPERATIONS * (earlier_runs + 1)
     # A test is `open_ended` unless it sets its time or requests.

@@ -18,11 +18,11 @@ from .rotation import Variant
 
 def open_workloads(test: Test, fixed: Collection[str]) -> list[str]:
     """Return the workloads that may replace the test's. `fixed` names the fields that the user has set."""
-    if "workload" in fixed or not test.rules.varies_node_search or not leaves_faults_open(test):
+    if "workload" in fixed or not leaves_faults_open(test):
         return []
     system, _ = resolve(test)
     default, *others = system.workloads
-    replaceable = ("register", "read_write", "kv") if test.rules.rotates_search else ("register",)
+    replaceable = ("register", "read_write", "kv")
     if test.workload != default or default not in replaceable:
         return []
     return [name for name in ("kv", "read_write") if name in others and _accepts_options(test, name)]

@@ -90,7 +90,7 @@ def until_first_symptom(hints: FailureHints, test: Test) -> Test:
         return replace(test, requests=(*(request for request in test.requests if request.at is not None), *probes[:1]))
     if not runtime_kind_for(test).is_expensive or test.goal != "all":
         return test
-    if hints.kind == "crash" and test.rules.stops_at_symptoms:
+    if hints.kind == "crash":
         return replace(test, stop_on_violation=True)
     failure = failure_of(hints.run)
     finder = failure and failure.finder

@@ -26,7 +26,7 @@ def calls(test: Test, random: random.Random, *, deletes: bool = False) -> Calls:
     values = count(1)
 
     # A delete may win any conflict, so only a key without deletes can show that all data was lost.
-    never_deleted = key_names(test)[1::2] if test.rules.keeps_losses_visible else ()
+    never_deleted = key_names(test)[1::2]
 
     def register(key: str) -> Mix:
         return Mix(
@@ -55,7 +55,7 @@ def transactions(test: Test, random: random.Random) -> Calls:
     """Generate transactions of two to five reads and unique writes. Finally read all keys at every server."""
     values = count(1)
     keys = key_names(test)
-    final_keys = (*keys, "probe") if test.rules.verifies_probe_writes else keys
+    final_keys = (*keys, "probe")
 
     def step() -> tuple[Value, ...]:
         key = random.choice(keys)

@@ -45,7 +45,7 @@ def calls(test: Test, random: random.Random) -> Calls:
             (2, master_requests(random)),
         ),
         # Each client reads all keys first, because its put could overwrite a lost value.
-        probes=(get_all, put, get) if test.rules.keeps_losses_visible else (get, put, get_all),
+        probes=(get_all, put, get),
         final=(get_all(), get_all()),
         write_to=lambda key: Request("multi_put", input=((key, f"{next(numbers)}"),)) if key in names else None,
     )

@@ -73,8 +73,7 @@ def calls(test: Test, random: random.Random) -> Calls:
         return puts[key].request(key, tries_later_versions=may_reject_conflicts)
 
     probes = [lambda: Request("get", next(keys)), create]
-    if test.rules.verifies_probe_writes:  # The final reads do not cover the new keys.
-        probes.append(lambda: Request("get", newest_key))
+    probes.append(lambda: Request("get", newest_key))
 
     return Calls(
         faults=PerKey(random, {key: value(key) for key in key_names(test)}),

@@ -241,8 +241,6 @@ class FaultPrimitives(Struct, frozen=True):
     shutdowns: Shutdowns | None = None
     sent: Callable[[], Mapping[str, int]] = dict
     """Returns the number of messages sent so far, by class name."""
-    separates_file_errors: bool = True
-    """Whether a disk has at most one of `files.errors` and `files.full`. False in replays of earlier releases."""
 
 
 def require(primitive: P | None, family: Family) -> P:

@@ -69,7 +69,7 @@ class ClusterObserver:
             if unit.nodes:
                 nodes_by_family[unit.fault.family] |= {*unit.nodes}
                 # A disk has one failure setting and one count of failed calls, so these types exclude each other.
-                if unit.fault.family in FILE_ERRORS and self._primitives.separates_file_errors:
+                if unit.fault.family in FILE_ERRORS:
                     for family in FILE_ERRORS:
                         nodes_by_family[family] |= {*unit.nodes}
         server_admin, shutdowns = self._primitives.server_admin, self._primitives.shutdowns

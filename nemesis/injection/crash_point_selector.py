@@ -43,9 +43,7 @@ from .point_selector import PointSelector
 class CrashPointSelector(PointSelector):
     """Creates a run's crash-point `faults`, with the settings in `aim`. Times are nanoseconds."""
 
-    def __init__(
-        self, aim: Aim, model: FaultModel, units: Iterator[int], seed: int, *, stalls_syncs: bool = True
-    ) -> None:
+    def __init__(self, aim: Aim, model: FaultModel, units: Iterator[int], seed: int) -> None:
         super().__init__()
         self.servers: Mapping[str, ServerState] = {}
         self.faults: list[Fault] = []
@@ -70,7 +68,6 @@ class CrashPointSelector(PointSelector):
         self._groups: Mapping[str, str] = {}
         self._units = units  # Yields unused fault ids.
         self._seed = seed
-        self._stalls_syncs = stalls_syncs  # False in replays of earlier releases.
         self._random = stream(seed, "nemesis", "points")
         self._tried = Counter(dict(aim.tried))
         self._busy_until = 0  # By then, the last fault has stopped its server.
@@ -195,7 +192,7 @@ class CrashPointSelector(PointSelector):
 
         The length depends only on the seed and the site, so a rerun with fewer faults gets the same one.
         """
-        if not self._stalls_syncs or self._tried[self._key(site)] % 3 == 2:
+        if self._tried[self._key(site)] % 3 == 2:
             return 0
         random = stream(self._seed, "nemesis", "sync stall", site)
         return round(log_uniform(random, *SYNC_STALL_RANGE_NS) / MILLISECOND) * MILLISECOND

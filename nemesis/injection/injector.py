@@ -72,7 +72,6 @@ class FaultInjector:
         seed: int,
         beyond_tolerance: bool,
         is_handwritten: bool = False,
-        explains_refusals: bool = True,
     ) -> None:
         self.effects: dict[int, Effect] = {}
         self.armed: list[ArmedFault] = []
@@ -94,7 +93,6 @@ class FaultInjector:
         self._model = model.among(groups)
         self._seed = seed
         self._may_exceed_model = beyond_tolerance
-        self._explains_refusals = explains_refusals
         self._units_exceeding_model: set[int] = set()
         self._matcher = TriggerMatcher(primitives, self.effects, self._targets)
         self._role_log = RoleLog()
@@ -128,8 +126,6 @@ class FaultInjector:
             unit = resolve(fault, cluster, self._model, random, beyond_tolerance=self._may_exceed_model)
             if self._may_exceed_model and type_of(unit.fault.family).exceeds_model(unit, cluster, self._model):
                 self._units_exceeding_model.add(fault.unit)
-            if not self._explains_refusals and (former := type_of(fault.family).former_refusal):
-                unit = replace(unit, downgraded="" if unit.nodes else former)
             if location and trigger in unit.nodes:
                 unit = replace(unit, place=location)
             if writes and unit.nodes == (trigger,):

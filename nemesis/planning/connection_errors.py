@@ -27,7 +27,7 @@ def with_connection_errors(plan: Plan, test: Parameters) -> Plan:
     """Return the plan with these faults. They have their own random streams, so all other draws stay the same."""
     # Leave the plans of earlier planners, handwritten schedules and applications (interdependent services) unchanged.
     # `can_reset` means external programs on a network that can reset connections.
-    if test.version < 7 or not test.can_reset or test.schedule or not serves_during_faults(test.model):
+    if not test.can_reset or test.schedule or not serves_during_faults(test.model):
         return plan
     random = stream(test.seed, "nemesis", "rejections")
     faults = [
@@ -47,13 +47,7 @@ def _resets(test: Parameters, others: Sequence[Fault]) -> list[Fault]:
     if random.random() >= RESET_SHARE:
         return []
     resets = schedule(
-        "packets.reset",
-        model=test.model,
-        groups=test.groups,
-        messages=(),
-        duration=test.expected_time,
-        random=random,
-        version=test.version,
+        "packets.reset", model=test.model, groups=test.groups, messages=(), duration=test.expected_time, random=random
     )
     first_unit = 1 + max((fault.unit for fault in others), default=-1)
     return [replace(fault, unit=unit) for unit, fault in enumerate(resets, first_unit)]

@@ -71,9 +71,7 @@ def _episodes(profile: Profile, run: ScheduleContext, random: Random) -> Iterato
     start = int(random.uniform(0, min(profile.gap, duration / 10)))
     while start < duration:
         if profile.turns and not turns:
-            turns = (
-                random.sample(profile.turns, len(profile.turns)) if run.version > 1 else [random.choice(profile.turns)]
-            )
+            turns = random.sample(profile.turns, len(profile.turns))
         left_out = {*profile.turns} - {turns.pop()} if turns else ()
         durations = {family: about(mean) for family, mean in profile.lasts.items() if family not in left_out}
 

@@ -63,7 +63,7 @@ def redelivery(test: Parameters, unit: int) -> tuple[Fault, ...]:
 
 def _can_redeliver(test: Parameters) -> bool:
     """Redelivery needs planner 6, and simulated Python nodes (`is_inspected`) that are not asyncio services."""
-    return test.version >= 6 and test.is_inspected and not test.is_service
+    return test.is_inspected and not test.is_service
 
 
 def _partitions(test: Parameters, names: set[str], random: Random) -> list[Fault]:

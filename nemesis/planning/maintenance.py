@@ -43,7 +43,7 @@ def with_maintenance(plan: Plan, test: Parameters) -> Plan:
     if not test.model.foreign or test.schedule or test.suite == 0:
         return plan
     model = test.model.among(test.groups)
-    names = parse(test.faults, model, beyond_tolerance=test.beyond_tolerance, version=test.version)
+    names = parse(test.faults, model, beyond_tolerance=test.beyond_tolerance)
     ids = count(1 + max((fault.unit for fault in plan.faults), default=-1))
     faults = list(plan.faults)
     if "admin" in names:

@@ -44,7 +44,7 @@ STOPS_WRITING_SHARE: Final = 1 / 4
 
 def outline_of(test: Parameters) -> Outline:
     """Return the seed's outline. Old planners, and tests without generated faults or requests, get a plain one."""
-    if test.version < 3 or test.schedule or test.has_requests or test.faults == NONE:
+    if test.schedule or test.has_requests or test.faults == NONE:
         return Outline(test.time)
     random = stream(test.seed, "nemesis", "outline")
     model = test.model
@@ -88,7 +88,7 @@ def outline_of(test: Parameters) -> Outline:
 
 def _allows_scenarios(test: Parameters) -> bool:
     """Scenarios choose their own fault types, and wait for events that only the simulator can observe."""
-    if test.version < 4 or not is_swarm(test.faults) or test.servers < 2 or not test.is_inspected:
+    if not is_swarm(test.faults) or test.servers < 2 or not test.is_inspected:
         return False
     model = test.model
     # They need partitions. A non-empty `model.swarm` restricts the default fault types.

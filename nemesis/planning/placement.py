@@ -77,7 +77,7 @@ def with_disk_trigger(at: int | Trigger, on: str, start: int, run: ScheduleConte
     if random.random() < DISK_TRIGGER_SHARE:
         (moment, type_), n = weighted(DISK_EVENT_WEIGHTS, random), random.randint(1, 5)
         return Trigger(moment=moment, type=type_, n=n, after=start), target
-    if run.version > 3 and len(run.groups) == 1 and random.random() < BLOCKED_WRITE_SHARE:
+    if len(run.groups) == 1 and random.random() < BLOCKED_WRITE_SHARE:
         type_ = random.choice(("after_send", "other"))
         wait = int(log_uniform(random, *BLOCKED_RANGE_NS))
         return Trigger(moment="writes", type=type_, after=start, wait=wait), target

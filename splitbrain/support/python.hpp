@@ -4,7 +4,7 @@
 #define PY_SSIZE_T_CLEAN
 #include <pyconfig.h>
 #ifndef Py_GIL_DISABLED
-#define Py_LIMITED_API 0x030B0000
+#define Py_LIMITED_API 0x030F0000
 #endif
 #include <Python.h>
 

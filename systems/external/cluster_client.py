@@ -8,8 +8,6 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final, TypeAlias
 
-from splitbrain.compat.flags import CompatFlags
-
 from ..cluster import Risk
 from ..database import Adapter, Connection, Site
 from ..system import System
@@ -70,7 +68,7 @@ class ClusterClient:
         assert self.system.database is not None
         return self.system.database
 
-    def option_values(self, rules: CompatFlags) -> dict[str, tuple[str, ...]]:
+    def option_values(self) -> dict[str, tuple[str, ...]]:
         """Return the values of each of `options`. The first is the default, which may depend on the run's release."""
         return {name: values for name, values in self.system.options.items() if name in self.options}
 

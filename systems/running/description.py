@@ -22,7 +22,6 @@ from urllib.parse import unquote
 
 import msgspec
 
-from splitbrain.compat.flags import CompatFlags
 from splitbrain.errors import UsageError
 from splitbrain.support.units import SECOND, nanoseconds
 
@@ -62,7 +61,7 @@ class _File(msgspec.Struct, kw_only=True):
     failover_time: str | float | None = None
 
 
-def system_of(name: str, rules: CompatFlags | None = None) -> System:
+def system_of(name: str) -> System:
     """Return the system under test for a cluster URL or file. Raises UsageError."""
     cluster = cluster_of(name)
     client = client_of(cluster)
@@ -70,7 +69,7 @@ def system_of(name: str, rules: CompatFlags | None = None) -> System:
     def deploy(servers: int, bug: str | None) -> Deployment:
         return Deployment(dict.fromkeys(cluster.nodes, Node), dict.fromkeys(cluster.nodes, "server"), ClientNode)
 
-    options = client.option_values(rules or CompatFlags())
+    options = client.option_values()
     for option, value in cluster.options.items():
         options[option] = tuple(dict.fromkeys((value, *options[option])))  # the first value is the default
     return replace(
@@ -172,7 +171,7 @@ def _cluster(source: str, directory: Path, data: Mapping[str, Any], found: Found
         client=file.client,
         nodes=_nodes(file.nodes, client) or dict(found.nodes if found else {}),
         settings=settings_of(client, settings, directory, _File.__struct_fields__),
-        options=_options(file.options, client.option_values(CompatFlags())),
+        options=_options(file.options, client.option_values()),
         commands=commands_of(file.recipe or ("docker" if found else ""), file.target, file.commands),
         remarks=remarks_of(file.recipe, file.commands),
         kill_risk=Risk(UNSEEN),

@@ -31,7 +31,7 @@ UNREAD_KEYS: Final = "unread-keys"
 def missed_recovery(run: RunMetrics) -> Observed | None:
     """Return the observation that the system, one of its keys or one of its clients was not served in the end."""
     summary = run.finished.summary
-    is_checked_here = run.test.rules.requires_recovery and not (run.has_fixed_requests or summary.liveness.is_violated)
+    is_checked_here = not (run.has_fixed_requests or summary.liveness.is_violated)
     was_possible = summary.healed_at is not None and summary.liveness_clients and not summary.lost
     if not (is_checked_here and was_possible) or run.finished.interrupted:
         return None

@@ -21,7 +21,7 @@ def workload_with_servers(run: RunMetrics) -> Workload:
         return run.workload
     checker = DurableWrites(
         {op.index: servers[-1] for op in run.operations if (servers := _contacted(run, op))},
-        len(client_servers(run.system, run.test.servers)) if run.test.rules.requires_every_server else 1,
+        len(client_servers(run.system, run.test.servers)),
     )
     return replace(
         run.workload, checkers=tuple(checker if each is durable_writes else each for each in run.workload.checkers)
@@ -52,7 +52,7 @@ def unread_servers(run: RunMetrics) -> str:
 
 def too_few_readers(run: RunMetrics) -> str:
     """A server was not read, and had no client. It is only a caveat if its client chose another server."""
-    description = unread_servers(run) if run.test.rules.requires_every_server else ""
+    description = unread_servers(run)
     return description if description and _lacks_clients(run) else ""
 
 

@@ -39,7 +39,7 @@ class SteppedController(ABC):
         self._generator = generator
         self._unit_ids = count(first_unit)
         self._max_wait = max_wait
-        self._upgrades = bool(test.upgrade) and test.rules.rotates_search
+        self._upgrades = bool(test.upgrade)
         self._length = NEVER if test.open_ended else test.time  # `open_ended`: the user set no time.
         self._now = self._end = 0
         self._outbox: list[Action] = []

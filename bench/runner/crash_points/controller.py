@@ -59,13 +59,12 @@ class CrashPointController(SteppedController):
         super().__init__(
             test, Backoff(requests), first_unit, max(RECOVERY_TIMEOUT_NS, model.liveness or 0, 2 * self._failover)
         )
-        self.selector = CrashPointSelector(aim, model, self._unit_ids, test.seed, stalls_syncs=test.rules.stalls_syncs)
+        self.selector = CrashPointSelector(aim, model, self._unit_ids, test.seed)
         # Stop no server before an initial blackout: a restart makes all files durable, which would hide missing syncs.
-        self.selector.is_held = test.rules.waits_for_blackout and aim.moves[:1] in (("blackout",), ("fill",))
+        self.selector.is_held = aim.moves[:1] in (("blackout",), ("fill",))
         self._aim = aim
         self._requests = requests
         self._has_failovers = model.failover != 0  # None means an unknown failover time, and 0 no failover.
-        self._deposes_by_writes = test.rules.deposes_by_writes
         self._disturbed_at = 0
         """When a fault last began or ended."""
         self._power_fails_at = NEVER
@@ -188,7 +187,7 @@ class CrashPointController(SteppedController):
         if len(self._server_names) < 2 or not self._has_failovers:
             return
         # Without roles, the best guess is the server that acknowledged the latest write.
-        by_writes = self._deposes_by_writes and not self._leader()
+        by_writes = not self._leader()
         old_leader = self._likely_leader(guess=self._last_writer() if by_writes else "")
         started_at = self._now
 

@@ -90,7 +90,7 @@ class Recovery:
         self.succeeded_functions: set[str] = set()
         """The kinds of operations that were ok at least once in the run."""
         # Whether each operation runs one of an application's test programs.
-        self._runs_programs = test.workload == TESTS and test.rules.runs_as_docker
+        self._runs_programs = test.workload == TESTS
         self._program_durations: dict[str, list[int]] = {}
         """How long the test programs of an application have taken."""
         self._test = test
@@ -107,19 +107,17 @@ class Recovery:
         self._drops_requests = may_drop_requests(system) and self.promised is not None
         self._attempt_timeout = attempt_timeout(test, self.bound) if has_sessions or self._drops_requests else None
         # `sockets` and `traced` mean simulated asyncio services and simulated external programs.
-        self._backs_off = test.rules.probes_back_off and (system.fault_model.sockets or system.fault_model.traced)
-        self._stops_when_stuck = (
-            test.rules.ends_stuck_recovery and system.fault_model.foreign and self.promised is not None
-        )
+        self._backs_off = system.fault_model.sockets or system.fault_model.traced
+        self._stops_when_stuck = system.fault_model.foreign and self.promised is not None
         self._may_choose_workload = not has_verified_declaration(system)
         self._replaces_patient_clients = expects_patient_clients(system) and replaces_clients(system)
         self._first_unfinished_at = NEVER
         self._slow = _only_final(calls) if test.requests else set()
-        self._key_reads = key_reads if test.rules.reads_every_key and not test.requests else ()
+        self._key_reads = key_reads if not test.requests else ()
         self._keyed: KeyedProbes | None = None
         self._final_reads: FinalReads | None = None
         self._final_writes: FinalWrites | None = None
-        if test.rules.probes_every_key and self.promised is not None and not test.requests:
+        if self.promised is not None and not test.requests:
             self._keyed = KeyedProbes(workload, calls, test.keys)
             self._final_writes = FinalWrites(self._keyed.write_to, test.keys, self._probes_for_keys)
 
@@ -135,7 +133,7 @@ class Recovery:
             keyed=self._keyed,
         )
         self._last_probes: Probes | None = None
-        if calls._last_probes and test.rules.requires_recovery and self.promised is not None and not test.requests:
+        if calls._last_probes and self.promised is not None and not test.requests:
             self._last_probes = self._probes_for_each_client(dict.fromkeys(self._threads, calls._last_probes))
         self._has_probes = any(probes.values()) or self._last_probes is not None
         self._probes = [self._probes_for_each_client(probes)]
@@ -182,15 +180,15 @@ class Recovery:
         # Failed final reads are retried: until the timeout if the system promises to recover, and otherwise briefly.
         final = Each(calls.final) if isinstance(calls.final, tuple) else calls.final
         timeout = max(self._test.timeout, self.bound)
-        if self._test.rules.reads_every_key and self.promised is not None:
+        if self.promised is not None:
             final = self._final_reads = FinalReads(
                 final,
                 is_read,
                 timeout,
                 has_failed=lambda: self.first_failure() is not None,
-                must_succeed=self._must_succeed if self._test.rules.requires_recovery else lambda *_: False,
+                must_succeed=self._must_succeed,
             )
-        elif self._test.rules.repeats_final_reads:
+        else:
             final = FinalRequests(final, is_read, timeout)
         if self._drops_requests:
             timeout = self._test.timeout  # A longer wait would only delay the retry.

@@ -25,7 +25,7 @@ WORKLOADS: Final = ("register", "readers", "read_write", "kv", "objects")
 def with_spare_key(calls: Calls, test: Test, system: System) -> Calls:
     """Move the writing probes to one more key, which also gets a final read. The final writes test the other keys."""
     compares_replicas = system.database is not None and defines(system.database, "differences")
-    if not (compares_replicas and test.workload in WORKLOADS and test.rules.probes_spare_compared_keys):
+    if not (compares_replicas and test.workload in WORKLOADS):
         return calls
     if not (calls.final and isinstance(calls.final, tuple)):
         return calls

@@ -94,8 +94,7 @@ class Backend(ABC):
 
     def collect_assertions(self, deliver: Deliver) -> None:
         """Give the workers a file for assertions. This must come before the first use of `launcher`."""
-        if self.config.test.rules.has_assertion_files:  # False only in replays of earlier releases.
-            self.assertions = AssertionFiles(CLIENTS, self.workspace.path, deliver, self.directory)
+        self.assertions = AssertionFiles(CLIENTS, self.workspace.path, deliver, self.directory)
 
     def read_assertions(self) -> None:
         """Deliver the new assertions of the workers."""

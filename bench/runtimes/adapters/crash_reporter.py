@@ -46,8 +46,7 @@ class CrashReporter:
         """Report the server if a process has exited, or if its host is unreachable."""
         if server.unreachable and not server.lost:
             self._report_lost_server(server, server.unreachable)
-        if server.must_run or self._backend.config.test.rules.records_exits_at_once:
-            self.record(server)
+        self.record(server)
 
     def record(self, server: Server) -> None:
         """Report the server's new exits. Of a child process, only a bug signal counts: its parent handles the rest."""
@@ -105,7 +104,7 @@ class CrashReporter:
         declared = system.fault_model.tolerance(server.site.group).watchdog
         if declared is not None:
             return declared
-        return test.rules.stalls_syncs and test.plan is not None and test.plan.aim is not None
+        return test.plan is not None and test.plan.aim is not None
 
     def _report_lost_server(self, server: Server, reason: str) -> None:
         server.lost = True

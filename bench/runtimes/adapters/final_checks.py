@@ -58,9 +58,8 @@ class FinalChecks:
 
     def check_convergence(self, keys: Sequence[str]) -> tuple[Finding, ...]:
         """Let the adapter compare the running servers' data. `keys` are the keys that the workload has used."""
-        compares_all_data = self._backend.config.test.rules.compares_all_data
         sites = [
-            replace(server.site, timeout=self._convergence_seconds, keys=keys, compares_all_data=compares_all_data)
+            replace(server.site, timeout=self._convergence_seconds, keys=keys)
             for server in self._servers.values()
             if server.up
         ]

@@ -160,9 +160,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         # Set up fault injection.
         self._timers = timers = Timers(clock)
         self._admin = AdminCalls(backend, self._servers)
-        self._shutdowns = GracefulShutdowns(
-            self._servers, backend.process_timers or timers, upgrades_gracefully=test.rules.upgrades_gracefully
-        )
+        self._shutdowns = GracefulShutdowns(self._servers, backend.process_timers or timers)
         supervisor = DatabaseSupervisor(self._servers, self._recorder, backend.caller, clock, self._shutdowns)
         self._supervisor = supervisor
         links = PacketLinks(backend.network, self._round_trips, clock)
@@ -178,7 +176,6 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             requests=self._request_primitive(),
             shutdowns=self._shutdowns,
             server_admin=self._admin,
-            separates_file_errors=test.rules.separates_file_errors,
         )
         self._injector = injector(
             primitives,
@@ -189,7 +186,6 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             seed=test.seed,
             beyond_tolerance=test.beyond_tolerance,
             is_handwritten=bool(test.schedule),
-            explains_refusals=test.rules.tolerates_disk_errors_and_jumps,
         )
 
         # Track the operations and the state of the run.
@@ -200,7 +196,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         self._last_fault_time = 0
         self._coverage_warnings: tuple[str, ...] = ()
         knows_responders = is_declared_store(database) and not clients_choose_server(system)
-        self._infers_leader = test.rules.infers_leader and knows_responders
+        self._infers_leader = knows_responders
         inference = LeaderInference(self._contacts.values(), self._injector.effects.values())
         self._inbox = Inbox(
             timers,
@@ -486,8 +482,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         server = self._backend.server(site, log, self._assertions.deliver_from(site.name))
         server.upgrade_binaries = upgrade_binaries
         server.framework = framework_of(self._backend.config.system)
-        if self._backend.config.test.rules.notices_exits_at_once:
-            server.on_exit = lambda: self._inbox.post(lambda: self._crashes.check(server))
+        server.on_exit = lambda: self._inbox.post(lambda: self._crashes.check(server))
         return server
 
     def _new_client(self, name: str) -> Client:
@@ -537,7 +532,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         if self._infers_leader and not self._injector.effects and not any(map(is_leader, self._servers.values())):
             return POLL_INTERVAL_SECONDS  # The first fault follows the first election closely.
         # The interval is fixed in real time, in replays of earlier releases, and during startup.
-        if backend.simulator is None or not backend.config.test.rules.polls_back_off or not self._clients:
+        if backend.simulator is None or not self._clients:
             return backend.idle_poll_seconds
         quiet_seconds = (self.now - max(self._last_fault_time, self._inbox.last_change)) / SECOND
         return min(max(backend.idle_poll_seconds, quiet_seconds / 4), MAX_ROLE_POLL_SECONDS)

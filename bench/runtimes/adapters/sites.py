@@ -31,9 +31,6 @@ def sites_of(config: RuntimeConfig, database: Adapter, backend: Backend, binarie
             groups=dict(config.deployment.groups),
             group_ports=ports_of(database),
             has_large_values=has_large_values,
-            has_strict_http=test.rules.has_strict_http,
-            has_optional_status=test.rules.has_faithful_startup,
-            inherits_shutdown=test.rules.inherits_shutdown,
             localhost_ports=localhost_ports(database, names),
         )
         for name in names

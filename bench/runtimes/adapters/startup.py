@@ -94,8 +94,7 @@ class ClusterStartup:
         # Restart policies and checks are typical of applications, whose workers may have no port to poll.
         if self._restarts or defines(self._database, "checks"):
             self._wait_until_started()
-        if self._backend.config.test.rules.looks_for_roles_after_set_up:  # False only in replays of old runs.
-            self._refresh_roles()
+        self._refresh_roles()
         return secrets
 
     def wait_until_ready(self, *, is_healing: bool = False) -> None:

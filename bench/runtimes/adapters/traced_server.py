@@ -72,7 +72,6 @@ class TracedServer(Server):
         self.disk = TracedDisk(simulation, self.machine.number, site.name, SyncScope.JOURNAL)
         self.log_times: LogTimes | None = None
         """Is set if the log is kept."""
-        self.counts_udp_ports = True  # False in replays of earlier releases.
         self._has_zeros = False
         """Whether the last power failure left zeros at the end of a file, and the server was not ready since."""
         self._directory = directory
@@ -135,7 +134,7 @@ class TracedServer(Server):
         return [f"{self.site.address}:{port_of(bound)}" if port_of(bound) in routed else bound for bound in endpoints]
 
     def udp_ports(self) -> list[str]:
-        return [*self._other_sockets().udp_ports] if self.counts_udp_ports else []
+        return [*self._other_sockets().udp_ports]
 
     def hints(self) -> list[str]:
         endpoints = self.listens_at()

@@ -24,10 +24,7 @@ def watch_logs(backend: Backend, servers: Iterable[Server], injector: FaultInjec
         injector.effects.values,
         is_simulated=backend.simulator is not None,
         framework=framework_of(config.system),
-        classifies_errors=config.test.rules.classifies_errors,
     )
-    if not config.test.rules.scans_logs:
-        return watcher
     for server in servers:
         directory = backend.workspace.path / server.name
         watcher.watch(server, _patterns_of(server, config), directory, partial(_may_exit, server))

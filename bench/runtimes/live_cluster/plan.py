@@ -95,7 +95,7 @@ def plan(test: Test, cluster: RunningCluster, model: FaultModel) -> tuple[Fault,
         delay = int(random.uniform(*DELAY_RANGE_NS)) if family == "packets.delay" else 0
         if family != "partition":
             shape = "servers" if delay else ""  # A delay affects the traffic between servers.
-        awaits_failover = is_first_of_family and test.rules.has_outages and len(cluster.nodes) > 1 and not delay
+        awaits_failover = is_first_of_family and len(cluster.nodes) > 1 and not delay
         faults.append(
             Fault(
                 unit=fault_id,

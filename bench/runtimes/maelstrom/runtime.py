@@ -118,22 +118,16 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
             model=config.system.fault_model,
             seed=config.test.seed,
             beyond_tolerance=config.test.beyond_tolerance,
-            explains_refusals=config.test.rules.tolerates_disk_errors_and_jumps,
         )
 
     def _watch_logs(self, now: Callable[[], int], *, is_simulated: bool) -> None:
         test = self._config.test
         self._log_watcher = LogWatcher(
-            now,
-            self._injector.exit_ignore_reason,
-            self._injector.effects.values,
-            is_simulated=is_simulated,
-            classifies_errors=test.rules.classifies_errors,
+            now, self._injector.exit_ignore_reason, self._injector.effects.values, is_simulated=is_simulated
         )
-        if test.rules.scans_logs:
-            patterns = patterns_in_options(test.options)
-            for node in self._nodes.values():
-                self._log_watcher.watch(node, patterns, self._workspace.path / node.name)
+        patterns = patterns_in_options(test.options)
+        for node in self._nodes.values():
+            self._log_watcher.watch(node, patterns, self._workspace.path / node.name)
 
     def __enter__(self) -> Self:
         try:

@@ -4,7 +4,6 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from itertools import repeat
 
-from splitbrain.compat.flags import CompatFlags
 from splitbrain.errors import UsageError
 from splitbrain.histories.event import Invocation
 from splitbrain.systems.database import READS
@@ -54,7 +53,6 @@ class Cluster:
     directories: Directories = field(default_factory=Directories)
     varies_task_order: bool = True
     """Whether threads are suspended briefly at random points, so that requests overlap."""
-    compat_flags: CompatFlags = field(default_factory=CompatFlags)
     is_read: Callable[[Invocation], bool] = lambda op: op.f in READS
     """Whether an operation is read-only, which affects the outcome that is recorded after an error."""
     starting: bool = False

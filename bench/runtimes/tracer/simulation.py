@@ -14,7 +14,6 @@ from pathlib import Path
 from time import time_ns
 from typing import TYPE_CHECKING, Final, Literal
 
-from splitbrain.compat.flags import CompatFlags
 from splitbrain.errors import OverloadError, UsageError
 from splitbrain.nemesis.cluster.primitives import Named
 from splitbrain.nemesis.cluster.suspension_points import STALL, SuspensionDecision, SuspensionPoint
@@ -32,7 +31,7 @@ from .environment import shim_warning
 from .isolation import has_random_addresses
 from .quotas import quotas
 from .self_test import best_isolation, tracer_unavailable_reason
-from .tracer import CURRENT_FLAGS, Slice, Tracer
+from .tracer import Slice, Tracer
 
 if TYPE_CHECKING:
     from .machine import Machine
@@ -98,11 +97,9 @@ class Simulation:
     suspension_handlers: "SuspensionHandlers"
     """Set before the tracer starts querying at suspension points."""
 
-    def __init__(self, workspace: Path, seed: int, date: str = SEEDED, rules: CompatFlags = CURRENT_FLAGS) -> None:
+    def __init__(self, workspace: Path, seed: int, date: str = SEEDED) -> None:
         self.workspace = workspace
         self.seed = seed
-        self.is_legacy = not rules.has_faithful_machine
-        """Whether machines behave as in earlier releases, to replay their runs."""
         self.epoch = _first_second(seed, date) * SECOND
         """The wall clock time at simulation time 0, since the Unix epoch."""
         self.names: list[str] = []
@@ -129,11 +126,10 @@ class Simulation:
         self._remarks: defaultdict[str, set[str]] = defaultdict(set)
         self._bytes_left = {"transfer": MAX_RECORDED_BYTES, "write": MAX_RECORDED_BYTES}
         self.data_flow = DataFlow(self.names, WORKSPACE, lambda path: os.path.exists(self.locate(path)))
-        self._rules = rules
         self._log = TracerFiles()
         self._started_ns = time_ns()
 
-        self.tracer = Tracer(workspace, best_isolation(), rules)
+        self.tracer = Tracer(workspace, best_isolation())
         self.loop = self.tracer.loop
         self.timers = VirtualTimers(self.tracer)
         self.step = self.loop.step  # advances the simulation
@@ -178,7 +174,7 @@ class Simulation:
         """
         for name in servers:
             self.machines[name].skip(time)
-        if self._rules.skips_client_time and ADAPTER in self.machines:
+        if ADAPTER in self.machines:
             self.machines[ADAPTER].jump(time)
 
     def lose_all(self, name: str) -> None:
@@ -198,7 +194,7 @@ class Simulation:
 
         decoder.require_installed("thread suspensions")
         self.suspension_handlers = SuspensionHandlers(
-            decide, self.locate, lambda server, warning: self.advice[warning].add(server), self._rules
+            decide, self.locate, lambda server, warning: self.advice[warning].add(server)
         )
         self.report_points(STALL)
 

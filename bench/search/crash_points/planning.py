@@ -53,9 +53,7 @@ def leaves_faults_open(test: Test) -> bool:
     """Whether the test is simulated, and leaves its faults to the search."""
     # The user has fixed the faults, the requests or the event order (`trace`), or asks for a special kind of test.
     is_chosen = test.plan or test.schedule or test.requests or test.trace or test.beyond_tolerance
-    if test.upgrade and not test.rules.rotates_search:
-        return False
-    if is_chosen or not test.rules.has_aimed_runs or not runtime_kind_for(test).is_deterministic:
+    if is_chosen or not runtime_kind_for(test).is_deterministic:
         return False
     return not resolve(test)[1].script  # A workload's script drives the whole run itself.
 
@@ -104,7 +102,7 @@ def short_run_of(test: Test) -> Test | None:
 
     It precedes a search. Many mistakes in a declaration show only when a server must rejoin its cluster.
     """
-    if not (may_choose_faults(test) and test.rules.rotates_search) or test.upgrade:
+    if not may_choose_faults(test) or test.upgrade:
         return None
     if has_verified_declaration(resolve(test)[0]):
         return None
@@ -135,7 +133,7 @@ def with_crash_point_plan(test: Test, initial_aim: Aim, table: CoverageTable, *,
     else:
         postponed = set(EXPENSIVE_MOVES)
         # Without kills, servers stop only at syncs. One that never syncs would pass without any fault.
-        if not initial_aim.at_changes and test.rules.cuts_power_in_first_run:
+        if not initial_aim.at_changes:
             postponed.discard("blackout")
         moves = [move for move in moves if move not in postponed]
 
@@ -152,7 +150,7 @@ def with_crash_point_plan(test: Test, initial_aim: Aim, table: CoverageTable, *,
 def _fault_types(test: Test) -> set[str]:
     system, workload = resolve(test)
     model = system.fault_model.among(deploy(system, test).groups)
-    fault_types: set[str] = {*parse(test.faults, model, version=test.planner)}
+    fault_types: set[str] = {*parse(test.faults, model)}
     if is_swarm(test.faults):  # the default selection
         fault_types |= {"power", "kill"}.intersection(allowed(model))
         # "idle" skips more than a day, so it needs a workload whose data is known not to expire.

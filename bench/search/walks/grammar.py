@@ -35,7 +35,7 @@ class Grammar:
 
 def supports_walks(test: Test) -> bool:
     """Whether walks may replace the test's faults and requests. Only quorum churn can perform an upgrade."""
-    if not (test.rules.rotates_search and leaves_faults_open(test) and is_store(test)) or test.upgrade:
+    if not (leaves_faults_open(test) and is_store(test)) or test.upgrade:
         return False
     system, _ = resolve(test)
     if not system.fault_model.traced:

@@ -97,7 +97,7 @@ class Etcd(Adapter):
             revisions = _revisions(gateways.values())
             revision = min(revisions)
             # The target is fixed, because other clients of a running cluster may keep writing.
-            target = max(revisions) if sites[0].compares_all_data else revision
+            target = max(revisions)
             while revision < target and time.monotonic() < deadline:
                 time.sleep(0.1)
                 revision = min(_revisions(gateways.values()))

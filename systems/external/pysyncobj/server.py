@@ -47,5 +47,5 @@ class PySyncObj(Adapter):
 
     def differences(self, sites: Sequence[Site]) -> str:
         """Compare the registers, and the set, which a read without a key returns."""
-        keys = (None, *sites[0].keys) if sites[0].compares_all_data else (None,)
+        keys = (None, *sites[0].keys)
         return describe_divergence(sites, lambda site: tuple(query_local_state(site, "read", key) for key in keys))

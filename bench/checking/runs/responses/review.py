@@ -47,9 +47,6 @@ def review_responses(run: FinishedRun, test: Test, checkers: Sequence[Checker], 
     exchanges = run.summary.exchanges
     if reads := _unrecognized_reads(exchanges):
         run = replace_data(run, ambiguous_response=describe_unrecognized_reads(reads, exchanges))
-    # Skip runs that an earlier release shrank (to explicit `requests`). They may lack the confirming operations.
-    if test.requests and not test.rules.confirms_responses:
-        return run
 
     def is_invalid(history: History) -> bool:
         verdicts = next(check_in_stages(history, [*map(GuardedChecker, checkers)], budget, requested=True)).verdicts

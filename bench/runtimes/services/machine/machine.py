@@ -17,7 +17,6 @@ from os import chdir, getcwd  # these, not what answers to nodes
 from string import ascii_lowercase, digits
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
-from splitbrain.compat.flags import CompatFlags
 from splitbrain.systems.node import Context
 from splitbrain.systems.temporary import TemporaryDirectory
 
@@ -92,13 +91,12 @@ class Machine:
         "saved_folder",
     )
 
-    def __init__(self, kernel: Kernel, addresses: Addresses, compat_flags: CompatFlags) -> None:
+    def __init__(self, kernel: Kernel, addresses: Addresses) -> None:
         self.name = kernel.id
         self.epoch = kernel.epoch  # The number of earlier boots.
         self.addresses = addresses
         self.address = addresses.of(kernel.id)
         self.kernel = kernel
-        self.compat_flags = compat_flags
         self.pid = 1000 + kernel.epoch
         self.dead = False
         self.random = kernel.random

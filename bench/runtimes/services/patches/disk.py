@@ -116,7 +116,7 @@ def _duplicate(machine: Machine, fd: int) -> int:
 
 def _clear_sync_flag(machine: Machine, fd: int) -> None:
     """Reset a new descriptor, whose number may have belonged to a synchronous one."""
-    if machine.files is not None and machine.compat_flags.clears_sync_flags:
+    if machine.files is not None:
         machine.files.clear_sync_flag(fd)
 
 
