@@ -22,7 +22,7 @@ def with_date_fallback(run: Callable[[Test], RunResult], test: Test, note: Calla
         return run(test)
     try:
         result = run(test)
-    except (ContractError, UsageError):
+    except ContractError, UsageError:
         problem = "the system did not start"
     else:
         tested = result.record.tested

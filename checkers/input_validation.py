@@ -68,7 +68,7 @@ def find_malformed_response(
             next(stages(checker, history, budget))  # Some checkers detect a malformed response only while checking.
         except InvalidResponseError as error:
             return error
-        except (Exception, SystemExit):  # The check of the complete history reports any other error.
+        except Exception, SystemExit:  # The check of the complete history reports any other error.
             continue
     return None
 

@@ -124,7 +124,7 @@ def _read_decompressed(file: IO[bytes], size: int, archive_size: int | None = No
     try:
         with unpack(stream) as unpacked:
             return _read_within_limits(unpacked.read, size, lambda: archive_size or stream.bytes_read)
-    except (HistoryError, MemoryError):
+    except HistoryError, MemoryError:
         raise
     except EOFError:
         raise HistoryError("the compressed file is truncated: copy it again") from None

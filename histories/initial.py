@@ -21,7 +21,7 @@ def parse(text: str) -> Value:
             # History values have no maps, so a map becomes pairs behind a marker.
             return BY_KEY, tuple((key, to_value(value)) for key, value in decoded.items())
         return to_value(decoded)
-    except (msgspec.DecodeError, UnicodeError, RecursionError, HistoryError):
+    except msgspec.DecodeError, UnicodeError, RecursionError, HistoryError:
         examples = """0, '"none"', [1,2] or '{"x": 5, "y": 6}'"""
         raise UsageError(f"--initial {text}: expected a JSON value, or one per key, as in {examples}") from None
 

@@ -152,7 +152,7 @@ def _summarize(path: str, format: str | None, options: Options) -> _Part | None:
         if not data.strip() or detect(path, data) in ("splitbrain", "jepsen-log"):
             return None
         history = load_with(path, format, options)
-    except (HistoryError, UsageError):  # The check of the file reports it.
+    except HistoryError, UsageError:  # The check of the file reports it.
         return None
     if history.reading is None or not len(history) or history.labels.times in ("positions", "none"):
         return None

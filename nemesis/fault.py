@@ -12,7 +12,7 @@ from splitbrain.support.units import Duration, length_of
 from .loss import Loss
 from .selectors import reference_in
 
-OriginalFamily: TypeAlias = Literal[
+KnownFamily: TypeAlias = Literal[
     "partition", "kill", "pause", "messages.loss", "messages.duplicate", "messages.delay", "messages.hold", "crash",
     "disk.loss", "disk.reorder", "disk.torn", "clock.drift", "clock.jump", "admin", "cpu.slow", "files.limit",
     "files.errors", "files.full", "packets.loss", "packets.delay", "packets.duplicate", "packets.reorder",
@@ -20,10 +20,10 @@ OriginalFamily: TypeAlias = Literal[
     "old-messages", "patient-clients", "members", "corruption", "requests.delay", "requests.loss", "deploy", "idle",
     "stall",
 ]  # fmt: skip
-"""The types of release 0.10, in the order on which its seeds depend. A new type needs no entry."""
+"""The names that editors complete, in the order in which the types are listed and sampled."""
 
 if TYPE_CHECKING:
-    Family: TypeAlias = OriginalFamily | str  # The name of a fault type (family.py). Editors complete the literals.
+    Family: TypeAlias = KnownFamily | str  # The name of a fault type (family.py). Editors complete the literals.
 else:
     Family = str
 

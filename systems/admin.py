@@ -27,28 +27,13 @@ class Operation(NamedTuple):
 
 def operations_of(adapter: Adapter) -> dict[str, Operation]:
     """Return the adapter's operations by name. Raises UsageError for a malformed declaration."""
-    declared: object = getattr(adapter, "admin", None)
+    declared: object = getattr(adapter, "admin", {})
     if not isinstance(declared, Mapping):
-        return {}
-    # An adapter for an earlier release may keep something else under this name, such as a login.
-    steps = [step for value in declared.values() for step in _steps_in(value)]
-    if not (adapter._is_store or any(callable(step) or _HTTP_REQUEST.match(str(step)) for step in steps)):
-        return {}
-
+        raise UsageError(f"admin must map names to operations, not {declared!r:.80}: if it holds other data, rename it")
     for name, value in declared.items():
         if error := next(_errors(name, _steps_in(value), adapter), ""):
             raise UsageError(f"admin[{name!r}] {error}")
     return {name: Operation(*_steps_in(value)) for name, value in declared.items()}
-
-
-def ignored_mapping_warning(adapter: Adapter) -> str:
-    declared = getattr(adapter, "admin", None)
-    if not (isinstance(declared, Mapping) and declared) or operations_of(adapter):
-        return ""
-    return (
-        f"{type(adapter).__name__}.admin is ignored: operations must be functions or HTTP requests such as "
-        '"POST /compact"; if it holds something else, rename it'
-    )
 
 
 def steps_of(adapter: Adapter) -> list[AdminStep]:
@@ -58,7 +43,7 @@ def steps_of(adapter: Adapter) -> list[AdminStep]:
 def is_function_of_site(function: Callable[..., object]) -> bool:
     try:
         inspect.signature(function).bind("site")
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return False
     return not (inspect.iscoroutinefunction(function) or inspect.isgeneratorfunction(function))
 

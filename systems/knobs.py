@@ -91,7 +91,7 @@ def takes_keyword(function: Callable[..., object], name: str, positional_count: 
     """Return whether the function accepts this keyword argument after its positional ones."""
     try:
         signature(function).bind_partial(*[None] * positional_count, **{name: None})
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return False
     return True
 

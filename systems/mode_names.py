@@ -2,19 +2,15 @@
 
 from typing import Final
 
-STORED_MODES: Final = ("simulated", "local", "remote")
+MODES: Final = ("simulated", "real", "remote")
 RUNNING: Final = "running"
 """The mode for a cluster that is already running. It is implied by the system name and cannot be selected."""
 
-MODES: Final = ("simulated", "real", "remote")
-"""The public names of the modes. Stored tests use `local` for `real`."""
-
 
 def to_stored_mode(mode: str) -> str:
-    """The stored value for a mode."""
+    """Return the value of the key `world` in stored files and JSON output."""
     return "local" if mode == "real" else mode
 
 
-def to_public_mode(stored_mode: str) -> str:
-    """Return the public name for a stored mode."""
-    return "real" if stored_mode == "local" else stored_mode
+def from_stored_mode(world: str) -> str:
+    return "real" if world == "local" else world

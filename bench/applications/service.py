@@ -212,7 +212,7 @@ def signal_of(text: str) -> int:
         if text.isdecimal() or not text:
             return int(text or 0)
         return Signals[f"SIG{name}"] + int(above or 0)
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         raise UsageError(f"stop_signal: {text!r} is not a valid signal: use a name such as SIGTERM") from None
 
 

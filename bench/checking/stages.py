@@ -94,7 +94,7 @@ def _first_verdicts(checkers: Sequence[Checker], staged: Sequence[Iterator[Verdi
     for checker, verdicts in zip(checkers, staged, strict=True):
         try:
             verdict = next(verdicts)
-        except (HistoryError, OutOfTimeError):  # Without a well-formed, complete history, no verdict is reliable.
+        except HistoryError, OutOfTimeError:  # Without a well-formed, complete history, no verdict is reliable.
             raise
         except Overrun:  # Another checker may have found a violation, or may still find one.
             verdict = Verdict(checker.name, Validity.UNKNOWN, OUT_OF_TIME)

@@ -215,7 +215,7 @@ def _reporting_model_errors(model: Model | None) -> Iterator[None]:
     """Convert an exception in the user's model to ContractError, so that it is not reported as an internal error."""
     try:
         yield
-    except (SplitbrainError, MemoryError):
+    except SplitbrainError, MemoryError:
         raise
     except Exception as error:
         from traceback import extract_tb

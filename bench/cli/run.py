@@ -149,7 +149,7 @@ def run_one(
 def _load_test(requested: RunOptions, system: str, seed: int | None) -> Test:
     """Build the test, and print any notes about how it will run."""
     test = requested.test(system, random_seed() if seed is None else seed)
-    if catalogue.is_simulated_compose_file(test.system, test.world):
+    if catalogue.is_simulated_compose_file(test.system, test.mode):
         _announce_services(test)
     elif note := runtime_kind_for(test).machine_note():
         announce(f"note: {note}")
@@ -166,6 +166,6 @@ def _is_campaign_file(name: str) -> bool:
 
 def _announce_services(test: Test) -> None:
     """Print each service's program and the ignored Compose keys, which may also explain a failed start."""
-    application = catalogue.system(test.system, test.world, test.workload, test.options)
+    application = catalogue.system(test.system, test.mode, test.workload, test.options)
     for limit in application.fault_model.note.split("; "):
         announce(f"note: {limit}")

@@ -20,9 +20,9 @@ def simulator_hint(test: Test, record: RunRecord) -> list[Line]:
     """Return the command that searches for this failure in simulated mode, if the simulator supports the test."""
     if exit_code_for(record.grade) != INVALID or test.remote is not None or not runtime_kind_for(test).can_be_simulated:
         return []
-    simulated = replace(test, world="simulated", network="loopback")
+    simulated = replace(test, mode="simulated", network="loopback")
     # The default rate depends on the mode. Keep only a rate that the user chose.
-    if test.rate == defaults_of(test.system, test.workload, test.world).get("rate"):
+    if test.rate == defaults_of(test.system, test.workload, test.mode).get("rate"):
         simulated = replace(simulated, rate=defaults_of(test.system, test.workload, "simulated").get("rate"))
     with suppress(SplitbrainError):
         # Raises if the simulator does not support the test.

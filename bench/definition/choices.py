@@ -49,7 +49,7 @@ def chosen_sizes(test: Test) -> list[str]:
     sizes: list[str] = [name for name in RISKY_SIZES if name in test.chosen]
     if not (sizes and is_reduced(test)):
         return sizes
-    defaults = defaults_of(test.system, test.workload, test.world, test.options)
+    defaults = defaults_of(test.system, test.workload, test.mode, test.options)
     return [name for name in sizes if getattr(test, name) > defaults[name]]
 
 
@@ -66,7 +66,7 @@ def with_workload(test: Test) -> Test:
     """Replace explicit requests with the whole workload. A shrunk test keeps its faults, and regains its length."""
     if not is_reduced(test):
         return without_walk(test)
-    defaults: Mapping[str, Any] = defaults_of(test.system, test.workload, test.world, test.options)
+    defaults: Mapping[str, Any] = defaults_of(test.system, test.workload, test.mode, test.options)
     sizes = {name: max(getattr(test, name), defaults[name]) for name in ("operations", "time", "clients", "keys")}
     return replace(test, requests=(), trace=(), open_ended=True, **sizes)
 

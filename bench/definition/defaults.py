@@ -17,7 +17,7 @@ from .dates import SEEDED, default_date
 from .network_names import AUTO
 
 GENERAL: Final[Mapping[str, object]] = {
-    "world": "simulated",
+    "mode": "simulated",
     "network": "loopback",
     "servers": 3,
     "clients": 5,
@@ -50,17 +50,17 @@ def defaults_of(
     date = default_date()
     with suppress(SplitbrainError):
         tested = catalogue.system(system, mode, workload, options)
-        if mode is None and tested.world == "simulated":
-            mode = tested.world
+        if mode is None and tested.mode == "simulated":
+            mode = tested.mode
         if mode not in (None, "simulated") and tested.processes is not None:
             # Outside the simulator, an equivalent system made of programs replaces this one.
             tested = tested.processes
         # External servers (`database`) and Maelstrom programs (`program`) run in real mode by default.
-        default_mode = tested.world or ("local" if tested.database or tested.program else GENERAL["world"])
+        default_mode = tested.mode or ("real" if tested.database or tested.program else GENERAL["mode"])
         defaults: dict[str, object] = {
             **GENERAL,
             "workload": tested.workloads[0] if tested.workloads else None,
-            "world": RUNNING if tested.cluster else default_mode,
+            "mode": RUNNING if tested.cluster else default_mode,
             "network": _network(tested.database, mode) if tested.database else GENERAL["network"],
             "servers": tested.servers,
         }
@@ -92,7 +92,7 @@ def _network(database: Adapter, mode: str | None) -> str:
 
 def best_network(system: str, workload: str | None, mode: str, options: Iterable[tuple[str, str]]) -> str:
     """Resolve the network `auto` for a test with these fields."""
-    if mode != "local" or not sys.platform.startswith("linux"):
+    if mode != "real" or not sys.platform.startswith("linux"):
         return "loopback"
     # Only external servers have a default network other than loopback.
     is_external = defaults_of(system, workload, mode, options)["network"] != GENERAL["network"]

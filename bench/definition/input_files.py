@@ -17,7 +17,7 @@ from .user_files import is_in_project, named_paths, project_files_of, short_hash
 
 def input_hashes(test: Test, files_read: Sequence[str]) -> dict[str, str]:
     """Return the hash of each input, by its path from the working directory."""
-    if not files_read or is_simulated_compose_file(test.system, test.world):  # Compose files have their own hashes.
+    if not files_read or is_simulated_compose_file(test.system, test.mode):  # Compose files have their own hashes.
         return {}
     # An adapter or program outside the project may have inputs in its own folder.
     roots = [Path(project_root()), *(Path(os.path.abspath(path)).parent for path in named_paths(test))]

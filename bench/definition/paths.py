@@ -28,7 +28,7 @@ def display_path(path: "Path") -> str:
             return destination
     try:
         return path.resolve().relative_to(os.getcwd()).as_posix()
-    except (ValueError, OSError):
+    except ValueError, OSError:
         return path.as_posix()
 
 

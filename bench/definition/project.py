@@ -67,7 +67,7 @@ def changes_tests() -> bool:
     """Whether the defaults change the test of `splitbrain run`, so that a printed command has to ignore them."""
     try:
         table = project_table()[1]
-    except (UsageError, OSError):
+    except UsageError, OSError:
         return False
     own = table.get("run")
     # Any nested table except `option` belongs to a command.

@@ -36,7 +36,7 @@ def locate(path: str) -> ModuleLocation:
     file = Path(os.path.abspath(path))
     try:
         source = _summarize(file.read_bytes())
-    except (OSError, SyntaxError, ValueError):  # The import reports these.
+    except OSError, SyntaxError, ValueError:  # The import reports these.
         source = _Source()
 
     root = _package_root(file, source)

@@ -18,7 +18,7 @@ def without_walk(test: Test) -> Test:
     """Undo `with_walk`. Walks are generated only for tests of the default length."""
     if not repeats_walk(test):
         return test
-    defaults = defaults_of(test.system, test.workload, test.world, test.options)
+    defaults = defaults_of(test.system, test.workload, test.mode, test.options)
     return replace(
         test, plan=None, requests=(), time=defaults["time"], operations=defaults["operations"], open_ended=True
     )

@@ -38,7 +38,7 @@ def mentions_in(source: bytes, package: tuple[str, ...]) -> Mentions:
     try:
         with warnings.catch_warnings(action="ignore"):  # The user sees these when the file is imported.
             nodes = [*ast.walk(ast.parse(source))]
-    except (SyntaxError, ValueError):
+    except SyntaxError, ValueError:
         return Mentions()
 
     # Module names in parts, such as ("kv", "client").

@@ -77,7 +77,7 @@ def hashes(test: Test) -> dict[str, str]:
     for file in project_files_of(test):
         if digest := short_hash(file.path):
             digests_by_name.setdefault(file.name, []).append(digest)
-    if is_simulated_compose_file(test.system, test.world):
+    if is_simulated_compose_file(test.system, test.mode):
         with suppress(UsageError):
             of_services = resolve("splitbrain.bench.applications.declare:hashes_of")(test.system, dict(test.options))
             digests_by_name |= {name: [digest] for name, digest in of_services.items()}

@@ -60,5 +60,5 @@ def parse_marker(marker: bytes) -> str:
     """The name of the lab in the content of a lab.toml, or ""."""
     try:
         return str(tomllib.loads(marker.decode("utf-8-sig"))["lab"])
-    except (ValueError, KeyError, RecursionError):
+    except ValueError, KeyError, RecursionError:
         return ""

@@ -80,7 +80,7 @@ def ungraded_files(entry: Path, lab: str) -> list[PurePosixPath]:
             _require_regular_file(entry)
             with _open_zip(entry) as (sizes, read):
                 return _unused(sizes, lab, read)
-    except (OSError, UsageError):
+    except OSError, UsageError:
         pass  # The submission cannot be read, and its row says so.
     return []
 

@@ -19,7 +19,7 @@ def pickled(value: object, owner: str) -> bytes:
     try:
         try:
             return pickle.dumps(value, 5)
-        except (pickle.PicklingError, AttributeError):
+        except pickle.PicklingError, AttributeError:
             return bytes(cloudpickle.dumps(value))  # slower, but copies a defaultdict(lambda: 0)
     except Exception as error:
         raise UsageError(f"the state of {owner} cannot be copied ({error}): keep only plain data in it") from error

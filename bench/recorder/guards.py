@@ -20,7 +20,7 @@ def may_return_guard(target: object, names: Mapping[str, str], keyed: bool, meth
     try:
         if callable(release):
             signature(release).bind(*["key"] if keyed else [])
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return False
     return True
 

@@ -207,6 +207,6 @@ class Verification:
                 self._translation.log, specification, self._translation.snapshots
             ).history()
             checked = check_until_counterexample(history, CheckOptions(specification.model), self._budget)
-        except (UsageError, HistoryError):  # The calls do not fit that specification.
+        except UsageError, HistoryError:  # The calls do not fit that specification.
             return False
         return all(checked.verdicts)

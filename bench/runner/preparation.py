@@ -153,7 +153,7 @@ def provenance_of(test: Test) -> Provenance:
 
 
 def _resolved(test: Test) -> tuple[System, Workload, RuntimeKind]:
-    system = catalogue.system(test.system, test.world, test.workload, test.options)
+    system = catalogue.system(test.system, test.mode, test.workload, test.options)
     workload = catalogue.workload(test.workload, system)
     # A user's workload is named `module:attribute`, and may run on any system.
     if ":" not in test.workload and test.workload not in catalogue.supported_workloads(system):

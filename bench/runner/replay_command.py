@@ -16,7 +16,7 @@ from splitbrain.reports.formatting.text import pluralize
 from splitbrain.reports.model.record import EXACT_BUT_FOR_SETS, EXACT_REPLAY, NO_PROMISE, SAME_SEED
 from splitbrain.support import shell
 from splitbrain.support.units import MILLISECOND, SECOND
-from splitbrain.systems.mode_names import to_public_mode
+from splitbrain.systems.mode_names import to_stored_mode
 
 from ..definition import arguments
 from ..definition.arguments import Option
@@ -31,7 +31,7 @@ from ..runtimes.registry import runtime_kind_for
 from ..runtimes.runtime import RuntimeLog
 from .plan_kind import plan_kind
 
-LEADING_OPTIONS: Final = ("bug", "workload", "faults", "world", "seed")
+LEADING_OPTIONS: Final = ("bug", "workload", "faults", "mode", "seed")
 """The options that a reader looks for first in a command."""
 NO_TRACE: Final = RuntimeLog()
 """The empty default log, for callers that have no run."""
@@ -120,10 +120,10 @@ def _defaults(test: Test) -> dict[str, object]:
 
     The system determines the default workload and mode. The other defaults depend on the chosen workload and mode.
     """
-    is_compose_file = is_simulated_compose_file(test.system, test.world)
-    system_defaults = {"world": None, "workload": TESTS} if is_compose_file else defaults_of(test.system)
+    is_compose_file = is_simulated_compose_file(test.system, test.mode)
+    system_defaults = {"mode": None, "workload": TESTS} if is_compose_file else defaults_of(test.system)
     explicit_workload = None if test.workload == system_defaults["workload"] else test.workload
-    explicit_mode = None if test.world == system_defaults["world"] else test.world
+    explicit_mode = None if test.mode == system_defaults["mode"] else test.mode
     # An option deleted from these is printed even at its default value, because passing it has an effect.
     defaults = dict(defaults_of(test.system, explicit_workload, explicit_mode, test.options))
     if runtime_kind_for(test).is_deterministic:
@@ -139,7 +139,7 @@ def _defaults(test: Test) -> dict[str, object]:
     return {
         **defaults,
         "faults": SWARM,
-        "world": system_defaults["world"],
+        "mode": system_defaults["mode"],
         "workload": None if explicit_workload else defaults["workload"],
     }
 
@@ -148,8 +148,6 @@ def _option_words(flag: str, value: Any, option: Option) -> list[str]:
     """An option with its value, as words of a command line."""
     if value is True:
         return [flag]
-    if option.convert is arguments.mode:
-        return [flag, to_public_mode(value)]
     if option.convert is arguments.pairs:
         return [word for name, setting in value for word in (flag, f"{name}={setting}")]
     return [flag, duration(value) if option.convert is arguments.duration else str(value)]
@@ -256,7 +254,7 @@ def _describe_faults(test: Test) -> str:
 
 
 def _describe_mode(test: Test) -> str:
-    text: str = test.world
+    text = to_stored_mode(test.mode)
     if test.network != "loopback":
         text += f" in {test.network}" if test.remote is None else f" with {test.network}"
     if test.remote is not None:

@@ -279,7 +279,7 @@ def _runs_on_other_hosts(test: Test, system: System) -> bool:
 def _is_ignored(finding: Finding, metrics: RunMetrics) -> bool:
     """The system's invariants (monitors), and those over reported events, count only with `--fail-on all`."""
     is_monitor = any(monitor.name == finding.monitor for monitor in metrics.system.monitors)
-    return metrics.test.goal != "all" and (is_monitor or bool(finding.events))
+    return metrics.test.fail_on != "all" and (is_monitor or bool(finding.events))
 
 
 def _pass_message(sentence: str, metrics: RunMetrics) -> str:

@@ -173,7 +173,7 @@ def _import_path(files: Sequence[UserFile]) -> list[str]:
 
 def _relocations(tests: Sequence[Test], paths: Sequence[Path]) -> dict[str, str]:
     """Map option values to relative ones: `python3 /home/me/kv/node.py` becomes `python3 ./node.py`."""
-    tests = [test for test in tests if not is_simulated_compose_file(test.system, test.world)]
+    tests = [test for test in tests if not is_simulated_compose_file(test.system, test.mode)]
     values = {value for test in tests for value in (test.system, test.workload, test.upgrade)}
     values |= {command for test in tests for _, command in test.binaries}
     with_folders = {*paths, *(path.parent for path in paths)}  # A lab's solution is named by its folder.

@@ -66,7 +66,7 @@ class Capabilities(Struct, frozen=True, kw_only=True):
 
 def process_capabilities(test: Test, primitives: Set[Primitive]) -> Capabilities:
     """Return the capabilities of a runtime whose servers are local or remote processes."""
-    if test.world == "remote":
+    if test.mode == "remote":
         networks = ("loopback", "nftables")
         return Capabilities(name="remote mode", networks=networks, primitives=primitives, needs_linux=True)
     return Capabilities(
@@ -96,7 +96,7 @@ def require_options(
         raise UsageError("--keep-data applies only to servers on this machine: remove the option")
 
     require_platform(runtime, test)
-    if (test.world == "remote") != (test.remote is not None):
+    if (test.mode == "remote") != (test.remote is not None):
         raise UsageError("--mode remote and --host (or --hosts) must be used together")
     if test.network not in NETWORKS:
         raise UsageError(f"unknown network {test.network!r}: choose from {', '.join(NETWORKS)}")

@@ -52,7 +52,7 @@ def _defaults_by_option(test: Test) -> dict[str, dict[str, Any]]:
     workload = resolve(test)[0].workloads[0]
     defaults = defaults_of(test.system, workload, "simulated", test.options)
     return {
-        "real mode": {"world": "simulated", "network": defaults["network"]},
+        "real mode": {"mode": "simulated", "network": defaults["network"]},
         "--beyond-tolerance": {"beyond_tolerance": False},
         "--faults": {"faults": SWARM, "schedule": ()},
         "--upgrade": {"upgrade": ""},

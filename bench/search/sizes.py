@@ -32,7 +32,7 @@ def explicit_sizes(test: Test) -> list[str]:
 
 def with_default_sizes(test: Test, names: Collection[str]) -> Test:
     """The test with the defaults of its system for these sizes."""
-    defaults = defaults_of(test.system, test.workload, test.world, test.options)
+    defaults = defaults_of(test.system, test.workload, test.mode, test.options)
     return replace(without_choices(test, *names), **{name: defaults.get(name) for name in names})
 
 
@@ -108,7 +108,7 @@ def _can_resize(test: Test, servers: int) -> bool:
     try:
         resized = replace(test, servers=servers)
         groups = deploy(resolve(resized)[0], resized).groups
-    except (ContractError, UsageError):
+    except ContractError, UsageError:
         return False
     return servers in Counter(groups.values()).values()
 

@@ -88,7 +88,7 @@ def until_first_symptom(hints: FailureHints, test: Test) -> Test:
         # Keep only one of the final requests, because each would wait for the whole recovery time.
         probes = [request for request in test.requests if request.at is None]
         return replace(test, requests=(*(request for request in test.requests if request.at is not None), *probes[:1]))
-    if not runtime_kind_for(test).is_expensive or test.goal != "all":
+    if not runtime_kind_for(test).is_expensive or test.fail_on != "all":
         return test
     if hints.kind == "crash":
         return replace(test, stop_on_violation=True)

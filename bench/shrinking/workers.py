@@ -75,7 +75,7 @@ class Workers:
         test = next(test for test, fork in self._running.items() if fork.receiver in ready)
         try:
             self._done[test] = self._running[test].receiver.recv()
-        except (EOFError, OSError):  # The child was killed, or raised an error that the user must see.
+        except EOFError, OSError:  # The child was killed, or raised an error that the user must see.
             self._done[test] = _run_attempt(test)
         self._running.pop(test).end()
 

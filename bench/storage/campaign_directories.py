@@ -132,7 +132,7 @@ def _recorded_start(directory: Path) -> float:
     try:
         with open(directory / ROWS, "rb") as rows:
             return msgspec.json.decode(rows.readline(), type=_Row).started
-    except (OSError, UnicodeError, msgspec.DecodeError):
+    except OSError, UnicodeError, msgspec.DecodeError:
         return 0.0
 
 

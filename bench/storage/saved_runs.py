@@ -132,5 +132,5 @@ def decoded(path: Path, kind: type[T]) -> T | None:
     """Decode a JSON file as `kind`. Return None if it is unreadable or malformed."""
     try:
         return msgspec.json.decode(path.read_bytes(), type=kind)
-    except (OSError, UnicodeError, msgspec.DecodeError):
+    except OSError, UnicodeError, msgspec.DecodeError:
         return None

@@ -30,7 +30,7 @@ def read_run(directory: Path) -> CheckedRun:
     operations = {operation.index: operation for operation in history.operations}
     try:
         verdicts = [verdict.restored(operations) for verdict in results.verdicts]
-    except (KeyError, TypeError):
+    except KeyError, TypeError:
         raise RunDirectoryError(damaged) from None
     return CheckedRun(record, history, verdicts, read_servers(directory), read_trace(directory))
 

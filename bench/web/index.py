@@ -29,7 +29,7 @@ from splitbrain.reports.formatting.normalize import normalize_message
 from splitbrain.reports.formatting.text import variant
 from splitbrain.reports.html.campaign_page import FailureGroupRow
 from splitbrain.reports.model.origin import Origin
-from splitbrain.systems.mode_names import to_public_mode
+from splitbrain.systems.mode_names import from_stored_mode
 
 from ..campaign.execution.row import INCONCLUSIVE, ResultRow
 from ..campaign.grouping.signature import FailureSignature, is_known
@@ -75,7 +75,7 @@ class Entry:
 
     @property
     def mode(self) -> str:
-        return to_public_mode(self.world)
+        return from_stored_mode(self.world)
 
     @property
     def when(self) -> str:

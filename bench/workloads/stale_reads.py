@@ -27,7 +27,7 @@ MAX_FAILURES: Final = 5
 
 def calls(test: Test, random: random.Random) -> Calls:
     """Build the requests. Clients are assigned to servers round-robin, so the first ones do the final reads."""
-    system = catalogue.system(test.system, test.world, test.workload, test.options)
+    system = catalogue.system(test.system, test.mode, test.workload, test.options)
     servers = len(client_servers(system, test.servers))
     served = catalogue.supported_workloads(system)
     # Use `get` and `put` of strings if the system offers those instead of `read` and `write`.

@@ -152,7 +152,7 @@ def _quick_pass(
         budget = replace(remaining, configurations=limit)
         try:
             results[key] = _decide_key(model, key, operations, budget, engine)
-        except (SplitbrainError, OutOfTimeError, MemoryError):
+        except SplitbrainError, OutOfTimeError, MemoryError:
             raise
         except (Exception, SystemExit) as error:
             errors.append(error)

@@ -81,7 +81,7 @@ def read_binary(path: str, data: bytes) -> History:
     """Parse a `.bincode` file. Raises HistoryError if it is truncated."""
     try:
         return without_zeros(list(_binary(data)))  # A read of 0 is a read of the initial value.
-    except (struct.error, OverflowError):
+    except struct.error, OverflowError:
         raise HistoryError("the file is truncated or is not a dbcop history: copy it again", path) from None
 
 

@@ -57,7 +57,7 @@ def read_events(path: str, data: bytes) -> History | None:
     """Read EDN or JSON transactions that lack invocations, processes or `f`. Return None for other input."""
     try:
         records: Any = list(json_records(data))
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
         forms = list(edn.read(path, 1, data.decode(errors="replace")))
         records = forms[0] if forms and isinstance(forms[0], list | tuple) else forms
 

@@ -46,7 +46,7 @@ def with_steps(data: bytes) -> bytes | None:
     is_truncated = data[:1] == last_line[:1] == b"{" and not last_line.endswith(b"}")
     try:
         records = [*_lines(whole_lines if is_truncated else data)]
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
         return None
     if len(records) == 1 and not fields_suggesting("client", records[0]):
         return None  # Its lists hold the operations of the whole history.
@@ -89,7 +89,7 @@ def _begins_with_usual_records(data: bytes) -> bool:
     """
     try:
         records = [*_lines(data[: data.find(b"\n", BEGINNING_BYTES) + 1 or None])]
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
         return False
     has_both = any(_has_steps_as("input", record) and _has_steps_as("output", record) for record in records)
     return has_both and not any(_holds_steps(record, *field) for record in records for field in record.items())

@@ -44,7 +44,7 @@ def _if_statements(source: str, first_line: int) -> list[_IfStatement]:
     header = "class _:\n" if source[:1].isspace() else "\n"  # Indented code parses only inside a block.
     try:
         tree = ast.parse(header + source)
-    except (SyntaxError, ValueError):  # It is an excerpt, or not Python.
+    except SyntaxError, ValueError:  # It is an excerpt, or not Python.
         return []
     offset = first_line - 2  # After the header, the function's first line is line 2.
 

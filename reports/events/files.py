@@ -17,7 +17,7 @@ def as_line(row: object) -> bytes:
     """Encode a row as a JSON line. If it cannot be encoded, encode its `ascii()` representation instead."""
     try:
         return msgspec.json.encode(row) + b"\n"
-    except (OverflowError, TypeError, ValueError):
+    except OverflowError, TypeError, ValueError:
         return msgspec.json.encode(ascii(row)) + b"\n"
 
 

@@ -21,6 +21,6 @@ def read_trace(directory: Path) -> Trace | None:
     """Load a run's trace. Return None if it is unreadable or missing, as for passing runs and releases up to 0.7."""
     try:
         trace = msgspec.json.decode(gzip.decompress((directory / TRACE).read_bytes()), type=Trace)
-    except (OSError, EOFError, zlib.error, msgspec.DecodeError):
+    except OSError, EOFError, zlib.error, msgspec.DecodeError:
         return None
     return trace if trace.format == FORMAT else None

@@ -55,6 +55,6 @@ def _parsed(text: str) -> int | None:
         parts.pop()
     try:
         lengths = [float(number) * UNITS[unit] for number, unit in zip(parts[::2], parts[1::2], strict=True)]
-    except (ValueError, KeyError):
+    except ValueError, KeyError:
         return None
     return round(sum(lengths)) if min(lengths) >= 0 and sum(lengths) < 2**63 else None

@@ -36,6 +36,6 @@ def query_on_cached_connection(site: Site, port: int, connect: Callable[[], C], 
             return query_and_cache(_idle.pop(key))
         except TimeoutError:  # The server is unresponsive, and a new connection would double the wait.
             raise
-        except (OSError, Unknown):  # The connection may date from before a restart of the server.
+        except OSError, Unknown:  # The connection may date from before a restart of the server.
             pass
     return query_and_cache(connect())

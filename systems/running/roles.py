@@ -31,8 +31,6 @@ SERVERS: Final = {
 PROXIES: Final = "haproxy|nginx|envoy|traefik|socat|etcd (grpc-proxy|gateway)"
 POOLERS: Final = "pgbouncer|pgpool|pgcat|odyssey|proxysql|maxscale"
 """These may lose the isolation level of a session, or send reads to replicas, so clients do not go through them."""
-LAST_CHOICES: Final = ("mongodb", "redis_cluster")
-"""These are chosen only if there is no other database, for compatibility with release 0.3."""
 
 
 @dataclass(frozen=True)
@@ -60,7 +58,7 @@ def client_for(containers: Sequence[Occupied], choice: str) -> str:
     kinds = kinds or {client for client in CLIENTS if any(each.has_image_of(client) for each in containers)}
     if any(each.runs(PATRONI) for each in containers):
         kinds -= {"etcd", "zookeeper"}  # Patroni uses them only for leader election.
-    candidates = sorted(kinds - {*LAST_CHOICES} or kinds)
+    candidates = sorted(kinds)
     if len(candidates) != 1:
         problem = (
             f"found {' and '.join(candidates)}" if candidates else f"no container runs one of {', '.join(CLIENTS)}"

@@ -89,7 +89,7 @@ class _TlsSocket(ssl.SSLSocket):
 def _read(path: Path) -> bytes:
     try:
         return path.read_bytes()
-    except (FileNotFoundError, IsADirectoryError, NotADirectoryError):
+    except FileNotFoundError, IsADirectoryError, NotADirectoryError:
         raise UsageError(f"Tls(): there is no file {path}: pass a path that is relative to the declaration") from None
     except PermissionError:
         raise UsageError(f"Tls(): cannot load {path}: make it readable") from None

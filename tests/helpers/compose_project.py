@@ -37,7 +37,7 @@ class Project:
         for name in NAMES:
             try:
                 stat = Path(f"/proc/{int((self.services / f'{name}.pid').read_text())}/stat").read_text()
-            except (OSError, ValueError):
+            except OSError, ValueError:
                 stat = ") Z "
             found |= {family for state, family in (("Z", "kill"), ("T", "pause")) if f") {state} " in stat}
         return found

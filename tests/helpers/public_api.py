@@ -82,7 +82,7 @@ def _class(path, cls):
 def _signature(path, value):
     try:
         parameters = _parameters(value)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return
     features = set()
     for index, parameter in enumerate(parameters):

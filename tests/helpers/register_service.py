@@ -107,7 +107,7 @@ class Server:
                     answer = await (self.read(*given) if f == "read" else self.write(*given))
                     writer.write(json.dumps(answer).encode() + b"\n")
                 await writer.drain()
-        except (OSError, EOFError):
+        except OSError, EOFError:
             pass
         finally:
             writer.close()
@@ -124,5 +124,5 @@ async def repeat(connection: Connection, *request: Any) -> Any:
     while True:
         try:
             return await asyncio.wait_for(connection.ask(*request), 0.05)
-        except (OSError, EOFError):
+        except OSError, EOFError:
             await asyncio.sleep(0.01)

@@ -89,14 +89,14 @@ class Bundler:
 def _runs_project_programs(test: Test) -> bool:
     """Return whether the test needs a probe: its servers are traceable programs that may read project files."""
     is_installed = catalogue.bundled(test.system) and not test.binaries
-    if is_installed or test.remote or catalogue.is_simulated_compose_file(test.system, test.world):
+    if is_installed or test.remote or catalogue.is_simulated_compose_file(test.system, test.mode):
         return False
     kind = runtime_kind_for(test)
     return kind.uses_tracer or kind.can_be_simulated
 
 
 def _probe(test: Test) -> Job:
-    simulated = replace(test, world="simulated", network="loopback")
+    simulated = replace(test, mode="simulated", network="loopback")
     return Job(test=replace(simulated, seed=0, faults="none", schedule=(), plan=None, operations=PROBE_OPERATIONS))
 
 

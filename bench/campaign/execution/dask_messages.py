@@ -76,7 +76,7 @@ def setup_of(campaign: str, tests: Sequence[Job], bundle: Bundle, limits: Limits
         limits=limits,
         exports_import_path="PYTHONPATH" in os.environ,
         checkout={**bundled, **data} if data else {},
-        needs_checkout=any(is_simulated_compose_file(job.test.system, job.test.world) for job in tests),
+        needs_checkout=any(is_simulated_compose_file(job.test.system, job.test.mode) for job in tests),
     )
 
 

@@ -44,6 +44,7 @@ from splitbrain.reports.model.pass_rule import permits_pass
 from splitbrain.reports.model.record import Crash
 from splitbrain.support.processor_time import processor_time
 from splitbrain.support.tracebacks import line_of
+from splitbrain.systems.mode_names import to_stored_mode
 
 from ...checking.runs.declarations import excluding_advice
 from ...checking.runs.inconclusive import TRY_OTHER_SEEDS
@@ -459,7 +460,7 @@ def row_without_result(job: Job, grade: str, sentence: str) -> ResultRow:
         bug=test.bug,
         options=test.options,
         drawn_knobs=job.drawn_knobs,
-        world=test.world,
+        world=to_stored_mode(test.mode),
         servers=test.servers,
         seed=test.seed,
         grade=grade,

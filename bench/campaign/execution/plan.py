@@ -12,7 +12,6 @@ from splitbrain.errors import SplitbrainError
 from splitbrain.reports.formatting.text import duration, variant
 
 from ...definition import arguments, catalogue
-from ...definition.keywords import as_keyword
 from ...definition.test import OPTIONS, Test
 from ...runtimes.registry import runtime_kind_for
 from .job import Job
@@ -80,7 +79,7 @@ def with_early_heal(test: Test) -> Test:
     if not (kind.is_expensive and kind.is_deterministic) or test.stop_on_violation or test.requests:
         return test
     try:
-        system = catalogue.system(test.system, test.world, test.workload, test.options)
+        system = catalogue.system(test.system, test.mode, test.workload, test.options)
         checkers = catalogue.workload(test.workload, system).checkers
     except SplitbrainError:  # The run will report this error.
         return test
@@ -99,5 +98,4 @@ def _differences(test: Test, tests: Sequence[Test]) -> Iterator[str]:
             if option.convert is arguments.pairs:
                 yield variant(None, value)
             else:
-                keyword, value = as_keyword(name, value)
-                yield f"{keyword}={duration(value) if option.convert is arguments.duration else value}"
+                yield f"{name}={duration(value) if option.convert is arguments.duration else value}"

@@ -327,7 +327,7 @@ class _Worker:
             return 0
         try:
             pages = int(Path(f"/proc/{self._process.pid}/statm").read_text(encoding="ascii").split()[1])
-        except (OSError, IndexError):
+        except OSError, IndexError:
             return 0
         return pages * os.sysconf("SC_PAGE_SIZE")
 

@@ -41,7 +41,7 @@ def campaign_results(
     The columns are the fields of `results.jsonl`, `passed`, `verdict`, and the remaining fields of `Test`, with its
     `operations` renamed to `max_operations`. Each system option and each `tested` counter has its own column, such as
     `options.reads` and `tested.failovers`. The campaign may still be running. Raises RunDirectoryError if the directory
-    cannot be read. The columns `world` and `goal` are the former spellings of `mode` and `fail_on`.
+    cannot be read.
 
     Nested values such as `origin` are objects, so pass `default_handler=msgspec.to_builtins` to `to_json`.
     """
@@ -72,12 +72,8 @@ def _frame_of(campaign: Path) -> pd.DataFrame:
     rows = sorted(read_rows(campaign), key=lambda row: row.number)
     test_columns = [name for test in tests for name in test]
     test_columns += sorted({f"options.{name}" for row in rows for name, _ in row.drawn_options})
-    names = dict.fromkeys(
-        (*ResultRow.__struct_fields__, "passed", *TESTED, *test_columns, "verdict", "mode", "fail_on")
-    )
+    names = dict.fromkeys((*ResultRow.__struct_fields__, "passed", *TESTED, *test_columns, "verdict"))
     del names["version"], names["tested"], names["arcs"], names["sites"], names["shrinking"], names["handlers"]
-    for columns, test in zip(tests, planned, strict=True):
-        columns.update(mode=test.mode, fail_on=test.fail_on)
     # The plan runs its tests round-robin, so a row's number identifies its test.
     records = [tests[row.number % len(tests)] | _outcome(row) for row in rows]
     inner_columns = (name for name in names if name not in (*FIRST_COLUMNS, *LAST_COLUMNS))

@@ -31,7 +31,7 @@ def groups_among(paths: Sequence[str], options: CheckOptions, budget: Budget) ->
         # None means no limit.
         with time_limit(budget.seconds and budget.seconds * len(paths)):
             return [*likely_parts(paths, options.format, options.read_options)]
-    except (OutOfTimeError, MemoryError):  # Then the check of some file ends in the same way, and does not pass.
+    except OutOfTimeError, MemoryError:  # Then the check of some file ends in the same way, and does not pass.
         return []
 
 
@@ -62,5 +62,5 @@ def compare_joined_and_separate(paths: Sequence[str], options: CheckOptions, bud
 def _grade(results: Iterator[CheckResult]) -> str:
     try:
         return next(results).grade
-    except (HistoryError, UsageError):  # The command that is printed for this choice shows the error.
+    except HistoryError, UsageError:  # The command that is printed for this choice shows the error.
         return "unknown"

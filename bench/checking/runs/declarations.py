@@ -30,7 +30,7 @@ def declaration_with(test: Test, **changes: object) -> str:
 
     Of several groups, it lists those that leave such a field undeclared, or else those that would change.
     """
-    system = catalogue.system(test.system, test.world, test.workload, test.options)
+    system = catalogue.system(test.system, test.mode, test.workload, test.options)
     groups = deployment_of(system, test.servers, test.bug, test.options).groups
     fields = {group: asdict(each) for group, each in system.fault_model.among(groups).groups.items()}
     if len(fields) == 1 and system.database is not None:  # `store()` and `external()` have this keyword.
@@ -47,7 +47,7 @@ def enabling_advice(run: RunMetrics, fault: Fault) -> str:
         return ""
     groups = deployment_of(run.system, test.servers, test.bug, test.options).groups
     # The declared model, because a mode may have narrowed that of the run.
-    declared = catalogue.system(test.system, test.world, test.workload, test.options).fault_model
+    declared = catalogue.system(test.system, test.mode, test.workload, test.options).fault_model
     model = replace(run.system.fault_model, groups=declared.groups).among(groups)
     named = [name for name in map(str.strip, fault.on.split(",")) if name in groups]
     tolerances = [model.tolerance(groups[name]) for name in named or groups]
@@ -72,7 +72,7 @@ def _is_editable(test: Test, system: System) -> bool:
     """Whether the user has a `Tolerance` to edit, and the test obeys it."""
     if catalogue.bundled(test.system) or test.beyond_tolerance or has_verified_declaration(system) or system.cluster:
         return False
-    return not catalogue.is_simulated_compose_file(test.system, test.world)
+    return not catalogue.is_simulated_compose_file(test.system, test.mode)
 
 
 def _call(fields: Mapping[str, object], changes: Mapping[str, object]) -> str:

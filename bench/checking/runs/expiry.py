@@ -22,7 +22,7 @@ class ExpiryDeclarations:
 
     @classmethod
     def of(cls, test: Test) -> "ExpiryDeclarations":
-        system = catalogue.system(test.system, test.world, test.workload, test.options)
+        system = catalogue.system(test.system, test.mode, test.workload, test.options)
         return cls(test, system, deployment_of(system, test.servers, test.bug, test.options).groups)
 
     def of_server(self, name: str) -> bool | None:
@@ -38,7 +38,7 @@ class ExpiryDeclarations:
     def advice(self) -> str:
         """Name both declarations."""
         template = "declare `{}` if a lease, deadline or TTL expires by design, or `{}` to count this as a failure"
-        if catalogue.is_simulated_compose_file(self.test.system, self.test.world):
+        if catalogue.is_simulated_compose_file(self.test.system, self.test.mode):
             return template.format("x-splitbrain: {expiry: true}", "{expiry: false}")
         return template.format(declaration_with(self.test, expiry=True), "expiry=False")
 

@@ -59,7 +59,7 @@ def _recorded_explanations(source: FailureSource, run: RunMetrics) -> Iterator[E
     if isinstance(source, Crash) and may_excuse(source.excuse, source.origin):
         yield _of_exit(source, run)
     if isinstance(source, Finding) and source.is_ignored:
-        yield Explanation(remark=f"{source.title}, which --fail-on {run.test.goal} does not count", is_declared=True)
+        yield Explanation(remark=f"{source.title}, which --fail-on {run.test.fail_on} does not count", is_declared=True)
     if isinstance(source, Liveness) and run.finished.summary.exchanges:
         from .responses.record import ambiguity_in_recovery  # Only declared stores need it.
 

@@ -73,7 +73,7 @@ class Launcher:
         try:
             self._control.sendall(b"all")  # Any name without a socket means "kill all nodes".
             wire.receive(self._control.recv)
-        except (OSError, EOFError):
+        except OSError, EOFError:
             self._kill()
         else:
             kill_idle_launcher()
@@ -83,7 +83,7 @@ class Launcher:
         try:
             wire.send(self._control, self._sources)
             wire.receive(self._control.recv)
-        except (OSError, EOFError):
+        except OSError, EOFError:
             raise HandlerError("the Python files cannot be compiled within the time and memory limits") from None
 
     def _kill(self) -> None:

@@ -65,7 +65,7 @@ def _run_with_retries(
             output = call(attempt, site)  # Runs in a worker process.
             if not output or is_last:
                 return output
-        except (OSError, Refused, Unknown):
+        except OSError, Refused, Unknown:
             if is_last:
                 raise
         clock.sleep(min(pause, max(0, deadline - clock.now) / SECOND))

@@ -130,7 +130,7 @@ def _find_in_package(location: str) -> str | None:
         return shutil.which(path, path=sysconfig.get_path("scripts")) or _find_installed_script(path)
     try:
         spec = importlib.util.find_spec(module)
-    except (ImportError, ValueError):  # It is not a module name, or its parent package is missing.
+    except ImportError, ValueError:  # It is not a module name, or its parent package is missing.
         return None
     if spec is None:
         return None
@@ -156,7 +156,7 @@ def _find_installed_script(name: str) -> str | None:
 def _version(path: str, program: Program) -> str:
     try:
         done = subprocess.run([path, *program.version], capture_output=True, text=True, timeout=VERSION_TIMEOUT_SECONDS)
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return str(Path(path).resolve())
     lines = (done.stdout + done.stderr).strip().splitlines()
     return lines[0].strip() if lines else path

@@ -30,7 +30,6 @@ from splitbrain.reports.model.record import Finding
 from splitbrain.support.garbage_collection import rare_collections
 from splitbrain.support.interrupts import INTERRUPTS
 from splitbrain.support.units import SECOND
-from splitbrain.systems.admin import ignored_mapping_warning
 from splitbrain.systems.database import READS, Check, Site, supports_membership_changes
 from splitbrain.systems.groups import defines, is_declared_store
 from splitbrain.systems.stores.adapter import has_process_client, may_contact_any_server, shell_syntax_warning
@@ -213,7 +212,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         self._beyond_tolerance = test.beyond_tolerance  # Whether faults may exceed what the system tolerates.
         self._is_healed = False
         """Whether fault injection has ended."""
-        self._heals_on_violation = test.heal_on_violation and test.goal == "all" and not test.requests
+        self._heals_on_violation = test.heal_on_violation and test.fail_on == "all" and not test.requests
         self._healing = False
         """True from then until the servers are ready again."""
         self._final_checks = FinalChecks(backend, self._servers)
@@ -398,7 +397,6 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         optional += (
             self._final_checks.result.warning,
             self._admin.failed_undo,
-            ignored_mapping_warning(self._database),
         )
         return (
             *self._recorder.warnings,

@@ -25,7 +25,7 @@ def _scan(file: str, modified: int) -> tuple[Evaluation, ...]:
 
         with tokenize.open(file) as source:
             declarations = scan_source(source.read(), file)
-    except (ImportError, OSError, SyntaxError, ValueError):
+    except ImportError, OSError, SyntaxError, ValueError:
         return ()
     return tuple(
         Evaluation(

@@ -45,7 +45,7 @@ def parse_fastify(header: re.Match[str], lines: Sequence[str]) -> Report | None:
         logged = json.loads(header.string)["err"]
         error_class = str(logged["type"])
         error, *rest = logged["stack"].split("\n")
-    except (ValueError, RecursionError, KeyError, AttributeError):
+    except ValueError, RecursionError, KeyError, AttributeError:
         return None
     if not (frames := _frames(rest)):
         return None

@@ -26,7 +26,7 @@ def _adapt_system(system: System, test: Test) -> System:
     _require_cluster(system)
     if sys.platform == "win32":
         raise UsageError("the commands for a running cluster need a POSIX shell: on Windows use WSL")
-    if (test.world, test.servers, test.remote, test.binaries) != (RUNNING, system.servers, None, ()):
+    if (test.mode, test.servers, test.remote, test.binaries) != (RUNNING, system.servers, None, ()):
         raise UsageError(f"{system.name} is a running cluster: remove --mode, --servers, --hosts and --binary")
     return replace(system, fault_model=replace(system.fault_model, liveness=None)) if test.probe else system
 
@@ -55,5 +55,5 @@ KIND: Final = RuntimeKind(
         families=lambda system, test: families_of(test, _require_cluster(system)),
         plan=lambda system, test: plan(test, _require_cluster(system), system.fault_model),
     ),
-    implied_options=("world", "servers"),  # The cluster determines them, so printed commands omit them.
+    implied_options=("mode", "servers"),  # The cluster determines them, so printed commands omit them.
 )

@@ -38,7 +38,7 @@ LEADERLESS: Final = ("echo", "unique_ids", "broadcast", "g_set", "g_counter", "p
 
 def _adapt_system(system: System, test: Test) -> System:
     system = system.processes or system  # Use the system's variant made of programs, if it has one.
-    if test.world not in ("local", "simulated"):
+    if test.mode not in ("real", "simulated"):
         raise UsageError(f"{system.name} consists of external programs: use --mode real or simulated")
     if test.network != "loopback":
         raise UsageError(f"{system.name} has its own network: remove --network {test.network}")

@@ -81,7 +81,7 @@ class EventLog:
     def _encode_pending(self) -> bytes:
         try:
             return self._encode(self.pending)
-        except (OverflowError, TypeError, ValueError):
+        except OverflowError, TypeError, ValueError:
             raise self._encoding_error() from None
 
     def _encoding_error(self) -> ContractError:

@@ -46,7 +46,7 @@ def _items(value: Any) -> Iterator[object]:
     elif isinstance(value, Collection):
         try:
             yield bytes(memoryview(value))  # type: ignore[arg-type]  # arrays, of whatever library
-        except (TypeError, ValueError, BufferError):
+        except TypeError, ValueError, BufferError:
             yield from value
 
 

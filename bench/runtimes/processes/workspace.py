@@ -118,7 +118,7 @@ def cpu_seconds_of(pid: int, *, ended_children: bool = False) -> float:
         return 0.0
     try:
         user, system, children_user, children_system = map(int, _stat_fields(pid)[11:15])
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return 0.0
     ticks = user + system
     if ended_children:
@@ -130,7 +130,7 @@ def state(pid: int) -> str:
     """Return a process's state code, such as `T` (stopped) or `Z` (zombie); `X` if it does not exist."""
     try:
         return _stat_fields(pid)[0]
-    except (OSError, IndexError):
+    except OSError, IndexError:
         return "X"
 
 

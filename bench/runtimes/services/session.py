@@ -79,7 +79,7 @@ async def invoke_session(session: Session, op: Invocation) -> Value:
     """Execute an operation and return its output. Raise Refused if it failed, and Unknown if it may have happened."""
     try:
         output = await session.invoke(op)
-    except (Refused, Unknown, ContractError):
+    except Refused, Unknown, ContractError:
         raise
     except _unknown_errors(session) as error:
         raise Unknown(_error_text(error)) from error

@@ -109,7 +109,7 @@ class RemoteAgent:
             with self._deadline():
                 self._channel.exec_command(f"exec {_quote_path(remote.python)} {self.directory}/agent.py")
                 self.greeting = self._receive_greeting(remote)
-        except (paramiko.SFTPError, InvalidFrameError):  # The text precedes the first message of SFTP or the agent.
+        except paramiko.SFTPError, InvalidFrameError:  # The text precedes the first message of SFTP or the agent.
             self._client.close()
             raise UsageError(f"{host}: {LOGIN_OUTPUT}") from None
         except (OSError, EOFError, paramiko.SSHException) as error:

@@ -125,7 +125,7 @@ def _signer(blob: PublicBlob, principal: str) -> bytes | None:
         if not isinstance(certificate, serialization.SSHCertificate):
             return None
         certificate.verify_cert_signature()
-    except (ValueError, InvalidSignature, UnsupportedAlgorithm):
+    except ValueError, InvalidSignature, UnsupportedAlgorithm:
         return None
 
     principals = certificate.valid_principals

@@ -74,11 +74,11 @@ class Login:
             key = paramiko.PKey.from_path(path)
         except FileNotFoundError:
             return None  # Most of the default files do not exist.
-        except (TypeError, paramiko.PasswordRequiredException):  # cryptography raises TypeError without a passphrase.
+        except TypeError, paramiko.PasswordRequiredException:  # cryptography raises TypeError without a passphrase.
             problem = "has a passphrase: add it to ssh-agent"
         except OSError as error:
             problem = f"cannot be read ({error.strerror}): check its owner and permissions"
-        except (ValueError, UnsupportedAlgorithm, UnknownKeyType, paramiko.SSHException):
+        except ValueError, UnsupportedAlgorithm, UnknownKeyType, paramiko.SSHException:
             problem = "is not a private key in a supported format: add the private key to ssh-agent with ssh-add"
         else:
             key.public_blob = None  # Its certificate is offered separately.
@@ -103,7 +103,7 @@ def _matching_key(file: str, keys: Sequence[paramiko.PKey]) -> paramiko.PKey | N
     try:
         with open(file, "rb") as opened:
             identity = serialization.load_ssh_public_identity(opened.read().strip())
-    except (OSError, ValueError, UnsupportedAlgorithm):
+    except OSError, ValueError, UnsupportedAlgorithm:
         return None
     public = identity.public_key() if isinstance(identity, serialization.SSHCertificate) else identity
     line = public.public_bytes(serialization.Encoding.OpenSSH, serialization.PublicFormat.OpenSSH)

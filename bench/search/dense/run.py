@@ -50,7 +50,7 @@ class DenseRun(ResizedRun):
             walk_test = with_knobs(default_test, self.knobs)
             try:
                 result = simulate_until_failure(walk_test, walk)
-            except (ContractError, SystemExit):
+            except ContractError, SystemExit:
                 return walk_test, None  # The nodes do not start, which its run will report.
             self.effort = replace(self.effort, steps=self.effort.steps + result.steps)
             self.handlers = result.handlers | (self.handlers or HandlerCoverage())

@@ -187,7 +187,7 @@ class Master(Server):
         epoch, chain = self.announced
         try:
             await self.ask(replica, "ping", epoch=epoch, chain=chain)
-        except (OSError, EOFError):
+        except OSError, EOFError:
             return False
         return True
 

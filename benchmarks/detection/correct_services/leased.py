@@ -173,7 +173,7 @@ class Cluster:
     async def ask(self, peer: str, kind: str, fields: Message) -> Message:
         try:
             return await call(peer, self.port, kind, **fields)
-        except (OSError, EOFError):
+        except OSError, EOFError:
             return {"ok": False}
 
 

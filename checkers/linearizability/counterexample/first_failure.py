@@ -24,7 +24,7 @@ def culprit_of(model: Model, operations: Sequence[Operation], limits: Limits) ->
     """
     try:
         row = culprit_row(kernel.columns_of(model, operations, limits), limits)
-    except (TooManyStatesError, LimitReachedError):
+    except TooManyStatesError, LimitReachedError:
         return None
     return None if row is None else operations[row]
 

@@ -45,7 +45,7 @@ def events_in(path: str, data: bytes) -> list[Event] | None:
     try:
         forms = [form for _, form in edn.elements(path, data.decode())] if is_edn(data) else [*source]
         events = [event for event in map(event_of, forms) if event.get("process") != NEMESIS]
-    except (HistoryError, UnicodeDecodeError):
+    except HistoryError, UnicodeDecodeError:
         return None
     return events if all(map(_is_plain_completion, events)) and not source.truncation_error else None
 

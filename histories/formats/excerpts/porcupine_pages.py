@@ -64,7 +64,7 @@ def _partitions(path: str, text: str) -> list[_Partition]:
         found = _DATA.search(text)
         data = json.JSONDecoder().raw_decode(text, found.end())[0] if found else None
         partitions = msgspec.convert(data.get("Partitions") if isinstance(data, dict) else data, list[_Partition])
-    except (ValueError, msgspec.ValidationError):
+    except ValueError, msgspec.ValidationError:
         partitions = []
     if not any(partition.history for partition in partitions):
         raise HistoryError("this HTML page is not a Porcupine visualization: specify a history file", path)

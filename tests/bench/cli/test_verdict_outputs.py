@@ -133,7 +133,7 @@ def test_all_outputs_agree_on_a_campaign_and_a_test_suite(outputs, grade, case):
     outputs.shown["data frame"] = str(splitbrain.campaign_results("runs/all")["grade"][0])
     try:
         outputs.shown["verify()"] = bool(splitbrain.verify(system, **options))
-    except (AssertionError, SkipTest):
+    except AssertionError, SkipTest:
         outputs.shown["verify()"] = False
     outputs.all_show(grade)
 

@@ -46,7 +46,7 @@ def is_ever_wrong(decide: Callable[[RegisterColumns], bool | None], count: int =
     for columns in chain(rare_histories(), histories("tiny 0", count)):
         try:
             answer = decide(columns)
-        except (LookupError, AssertionError, ValueError):
+        except LookupError, AssertionError, ValueError:
             return True
         if answer is not None and answer is not is_linearizable(columns):
             return True

@@ -50,7 +50,7 @@ def serve(endpoint, respond):
                     (method, path, _), body = receive(self.rfile)
                     status, text = respond(method, path, body)
                     self.wfile.write(encode(f"HTTP/1.1 {status} ", text))
-            except (ConnectionError, TimeoutError):
+            except ConnectionError, TimeoutError:
                 pass  # the client has disconnected
 
     class Server(socketserver.ThreadingTCPServer):

@@ -44,7 +44,7 @@ class Cancellation:
     def _read(self) -> None:
         try:
             response = self._line.recv()
-        except (EOFError, OSError):
+        except EOFError, OSError:
             self._end(False)
             return
         if isinstance(response, Idle):

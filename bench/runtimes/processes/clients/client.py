@@ -142,7 +142,7 @@ class Client:
         """Handle one message. `Sending` and `ProgramExited` are notices that precede the operation's response."""
         try:
             response = self._worker.line.recv()
-        except (EOFError, OSError):
+        except EOFError, OSError:
             self._end_worker()
             self._recorder.died(self.name)
             if self._pending_operation is not None:

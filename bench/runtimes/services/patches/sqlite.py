@@ -141,7 +141,7 @@ class SimulatedVfs:
         try:
             library = ctypes.CDLL(getattr(sys.modules["_sqlite3"], "__file__", None))
             find_vfs = library.sqlite3_vfs_find
-        except (OSError, AttributeError):
+        except OSError, AttributeError:
             return False
         find_vfs.restype = POINTER(Vfs)
         self._build_vfs(find_vfs(None))
@@ -179,7 +179,7 @@ class SimulatedVfs:
         if machine is not None and path and flags & WRITE_FLAGS:
             try:
                 require_writable(machine, path)
-            except (ContractError, OSError):
+            except ContractError, OSError:
                 return CANNOT_OPEN
         result: int = self._default_vfs.open(vfs, name, file, flags, out_flags)
         if result == OK and machine is not None and machine.files is not None and machine.files.owns(path):
@@ -225,7 +225,7 @@ class SimulatedVfs:
                 self._synced_journals.add((machine, tracked.number))
                 machine.sync(tracked.directory)
             machine.sync(tracked.number)
-        except (PowerCut, OSError):
+        except PowerCut, OSError:
             return SYNC_FAILED
         return OK
 

@@ -71,7 +71,7 @@ def _python_functions(file: SourceFile) -> Iterator[SourceFunction]:
     try:
         with warnings.catch_warnings(action="ignore"):
             tree = ast.parse(file.text)
-    except (SyntaxError, ValueError):  # The server may run a newer Python.
+    except SyntaxError, ValueError:  # The server may run a newer Python.
         return
     for node in ast.walk(tree):  # Outer functions come first.
         if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):

@@ -38,7 +38,7 @@ def all_keys(made: Project, *, write: bool = False) -> object:
                 if write:
                     gateway.invoke(Invocation(operation=0, process=0, f="write", key="x", input=42, time=0))
                 found = gateway.ask("kv/range", {"key": "AA==", "range_end": "AA=="})["kvs"]
-    except (OSError, Refused, Unknown):
+    except OSError, Refused, Unknown:
         return None
     return found
 
