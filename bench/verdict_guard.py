@@ -5,9 +5,12 @@ import sys
 from collections.abc import Callable
 from types import TracebackType
 from typing import Final, Self
+lazy from traceback import extract_tb, format_exception
 
 from splitbrain.errors import SplitbrainError
 from splitbrain.support.memory_limit import OUT_OF_MEMORY
+lazy from splitbrain.reports.formatting.text import printable
+lazy from splitbrain.support.tracebacks import is_own
 
 TRACEBACK: Final = "SPLITBRAIN_TRACEBACK"
 """The environment variable that prints the traceback of an error."""
@@ -46,10 +49,6 @@ def _reason(error: BaseException) -> str:
         return str(error)
     if isinstance(error, MemoryError):
         return OUT_OF_MEMORY
-    from traceback import extract_tb  # These are slow to load.
-
-    from splitbrain.support.tracebacks import is_own
-
     frame = extract_tb(error.__traceback__)[-1]
     location = f"{os.path.basename(frame.filename)}:{frame.lineno} in {frame.name}"
     if isinstance(error, SystemExit):
@@ -59,9 +58,5 @@ def _reason(error: BaseException) -> str:
 
 
 def _print_traceback(error: BaseException) -> None:
-    from traceback import format_exception
-
-    from splitbrain.reports.formatting.text import printable
-
     for line in "".join(format_exception(error)).splitlines():
         sys.stderr.write(f"{printable(line)}\n")

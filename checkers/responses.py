@@ -18,6 +18,7 @@ from msgspec.structs import replace
 from splitbrain.histories.field_mapping import ALL, ECHO, option_token
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
+lazy from splitbrain.histories.formats.vocabulary import known_meaning
 
 from .models.operation_names import functions, listed_inputs, listed_outputs, with_values
 from .verdict import Validity, Verdict
@@ -101,7 +102,6 @@ def _only_acknowledges(history: History, f: str) -> bool:
     responses = _responses(history, {f})
     if not responses:
         return False
-    from splitbrain.histories.formats.vocabulary import known_meaning
 
     def is_acknowledgement(response: Value) -> bool:
         if type(response) is str:

@@ -1,7 +1,7 @@
 """Signatures declare the operations that a checker supports, and the shapes of their inputs and outputs."""
 
 from collections.abc import Callable, Mapping
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from msgspec import Struct, ValidationError, convert
 
@@ -48,7 +48,7 @@ class Signature(Struct, frozen=True):
     """Takes the input and the output, and returns why they cannot belong together, or "" if they can."""
 
 
-Signatures: TypeAlias = Mapping[str, Signature]
+type Signatures = Mapping[str, Signature]
 """Signatures by operation name."""
 
 

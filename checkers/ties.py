@@ -17,7 +17,7 @@ from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Se
 from functools import wraps
 from itertools import count, groupby
 from operator import attrgetter
-from typing import NamedTuple, TypeAlias, TypeVar
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
@@ -31,8 +31,6 @@ from .linearizability.remaining_budget import Deadline
 from .self_overlaps import self_overlaps
 from .verdict import Validity, Verdict
 
-C = TypeVar("C")
-
 
 class Event(NamedTuple):
     """A call or return. `row` is the operation's index in the list that was passed to `find_ties`."""
@@ -44,10 +42,10 @@ class Event(NamedTuple):
     process: int
 
 
-Tie: TypeAlias = Sequence[Event]
+type Tie = Sequence[Event]
 
 
-def allows_for_ties(check: Callable[[C, History, Budget], Verdict]) -> Callable[[C, History, Budget], Verdict]:
+def allows_for_ties[C](check: Callable[[C, History, Budget], Verdict]) -> Callable[[C, History, Budget], Verdict]:
     """Decorate a `check` method, so that it reports a violation only if that does not depend on the order of a tie.
 
     The listed order is one of the possible ones, so only an invalid verdict needs a second look. The checker must never

@@ -13,7 +13,7 @@ from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass, replace
 from functools import wraps
-from typing import Final, TypeVar
+from typing import Final
 
 from splitbrain.histories.history import History
 from splitbrain.support.advice import TIME_OPTION
@@ -24,9 +24,6 @@ from .verdict import Validity, Verdict
 
 STEPS_PER_CLOCK_READ: Final = 1000
 """The number of loop iterations between two reads of the clock. A check with fewer never times out."""
-
-C = TypeVar("C", bound=Checker)
-T = TypeVar("T")
 
 
 class TooLongError(Exception):
@@ -64,7 +61,7 @@ def time_limit(spent: Callable[[], bool]) -> Iterator[TimeLimit]:
         _LIMIT.reset(token)
 
 
-def in_time(items: Iterable[T]) -> Iterator[T]:
+def in_time[T](items: Iterable[T]) -> Iterator[T]:
     """Yield the items, each as one step. Raise TooLongError once the time is up."""
     limit = _LIMIT.get()
     if limit is None:
@@ -85,7 +82,7 @@ def count_steps(steps: int) -> None:
             limit.read_clock()
 
 
-def while_time_lasts(items: Iterable[T]) -> Iterator[T]:
+def while_time_lasts[T](items: Iterable[T]) -> Iterator[T]:
     """Like `in_time`, but end early instead of raising, so that the violations found so far are kept.
 
     Skipping an item must never cause a violation. If it can hide one, the check needs `time_limited`.
@@ -94,7 +91,7 @@ def while_time_lasts(items: Iterable[T]) -> Iterator[T]:
         yield from in_time(items)
 
 
-def time_limited(check: Callable[[C, History, Budget], Verdict]) -> Callable[[C, History, Budget], Verdict]:
+def time_limited[C: Checker](check: Callable[[C, History, Budget], Verdict]) -> Callable[[C, History, Budget], Verdict]:
     """Decorate a `check` method, so that its loops obey the budget. A check that is cut short is never valid."""
 
     @wraps(check)

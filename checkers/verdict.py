@@ -12,7 +12,8 @@ from splitbrain.errors import UsageError
 from splitbrain.histories.argument_errors import argument_error, conversion_advice
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
-from splitbrain.support.loading import resolve
+lazy from splitbrain.reports.counterexample.explain import explain, named_rows
+lazy from splitbrain.reports.html.notebook import verdict_html
 
 MAX_REPR_OPERATIONS: Final = 10
 """Maximum number of operations in the repr of `Evidence`."""
@@ -214,7 +215,7 @@ class Verdict:
 
     def _repr_html_(self) -> str:
         """Render the verdict in a notebook."""
-        return cast(str, resolve("splitbrain.reports.html.notebook:verdict_html")(self, self._history))
+        return verdict_html(self, self._history)
 
     def explain(self, history: History | None = None) -> str:
         """Describe the violation and its counterexample, or return "" if there is none.
@@ -227,11 +228,11 @@ class Verdict:
         if not isinstance(known, History):
             raise argument_error("explain() takes the history that was checked", known, conversion_advice(known))
         # These rows cover verdicts that have no counterexample.
-        if rows := resolve("splitbrain.reports.counterexample.explain:named_rows")(self, known):
+        if rows := named_rows(self, known):
             return "\n".join((self.reason, *rows))
-        return "\n".join(resolve("splitbrain.reports.counterexample.explain:explain")(self, known))
+        return "\n".join(explain(self, known))
 
-    def of(self, history: History) -> "Verdict":
+    def of(self, history: History) -> Verdict:
         """Return this verdict with its history attached, for display in notebooks."""
         attached = replace_data(self)
         object.__setattr__(attached, "_history", history)

@@ -4,13 +4,13 @@ import os
 import re
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from typing import IO, TYPE_CHECKING, Final
+from typing import IO, Final
+lazy import tarfile
+lazy import zipfile
+lazy from tarfile import TarFile, TarInfo, is_tarfile
+lazy from zipfile import ZipFile
 
 from splitbrain.errors import HistoryError
-
-if TYPE_CHECKING:
-    from tarfile import TarFile, TarInfo
-    from zipfile import ZipFile
 
 _ZIP_MAGIC: Final = (b"PK\x03\x04", b"PK\x05\x06")
 _COMPRESSION_MAGIC: Final = (b"\x1f\x8b", b"BZh", b"\xfd7zXZ\0")  # gzip, bzip2, xz
@@ -45,8 +45,6 @@ def members(path: str) -> Sequence[str] | None:
     """
     if not _is_archive(path):
         return None
-    from zipfile import ZipFile
-
     with _open_archive(path) as archive:
         if isinstance(archive, ZipFile):
             names = [name for name in archive.namelist() if not name.endswith("/")]
@@ -72,8 +70,6 @@ def open_member(path: str | os.PathLike[str]) -> Iterator[IO[bytes] | None]:
     if not os.path.isfile(archive_path) or not _is_archive(archive_path):
         yield None
         return
-    from zipfile import ZipFile
-
     member_name = os.path.relpath(os.fspath(path), archive_path)
     with _open_archive(archive_path) as container:
         file: IO[bytes] | None
@@ -87,7 +83,7 @@ def open_member(path: str | os.PathLike[str]) -> Iterator[IO[bytes] | None]:
         yield file
 
 
-def _size_checked_members(archive: "TarFile", path: str) -> "Iterator[TarInfo]":
+def _size_checked_members(archive: TarFile, path: str) -> Iterator[TarInfo]:
     """Yield the members of a tar file. An oversized member is an error, because even skipping it decompresses it."""
     for member in archive:
         try:
@@ -109,8 +105,6 @@ def _is_archive(path: str) -> bool:
         return True
     if not header.startswith(_COMPRESSION_MAGIC):
         return False
-    from tarfile import is_tarfile
-
     try:
         return is_tarfile(path)
     except EOFError:  # The file is truncated, which the reader will report.
@@ -118,11 +112,8 @@ def _is_archive(path: str) -> bool:
 
 
 @contextmanager
-def _open_archive(path: str) -> "Iterator[ZipFile | TarFile]":
+def _open_archive(path: str) -> Iterator[ZipFile | TarFile]:
     """Open the archive, and convert all errors to `HistoryError`."""
-    import tarfile
-    import zipfile
-
     try:
         with zipfile.ZipFile(path) if zipfile.is_zipfile(path) else tarfile.open(path) as archive:
             yield archive

@@ -33,24 +33,24 @@ class Columns(Struct, frozen=True, dict=True):
     NEVER, and a missing `completed` is NO_TIME.
     """
 
-    process: "array[int]"
-    f: "array[int]"
-    key: "array[int]"
-    input: "array[int]"
-    output: "array[int]"
-    outcome: "array[int]"
-    call: "array[int]"
-    return_: "array[int]"
-    invoked: "array[int]"
-    completed: "array[int]"
-    node: "array[int]"
-    error: "array[int]"
+    process: array[int]
+    f: array[int]
+    key: array[int]
+    input: array[int]
+    output: array[int]
+    outcome: array[int]
+    call: array[int]
+    return_: array[int]
+    invoked: array[int]
+    completed: array[int]
+    node: array[int]
+    error: array[int]
     values: Sequence[Value]
-    lines: "tuple[array[int], array[int]] | None" = None
+    lines: tuple[array[int], array[int]] | None = None
     """The source line numbers of the invocations and completions (0 if missing), if the reader recorded them."""
 
     @classmethod
-    def of(cls, operations: Sequence[Operation]) -> "Columns":
+    def of(cls, operations: Sequence[Operation]) -> Columns:
         """Put operations into columns. Raises HistoryError for processes or times that do not fit into 64 bits."""
         try:
             return cls._of(operations)
@@ -58,11 +58,11 @@ class Columns(Struct, frozen=True, dict=True):
             raise HistoryError("a process number or timestamp does not fit in 64 bits") from None
 
     @classmethod
-    def _of(cls, operations: Sequence[Operation]) -> "Columns":
+    def _of(cls, operations: Sequence[Operation]) -> Columns:
         values = list[Value]([None])
         numbers = {None: 0}
 
-        def column(name: str) -> "array[int]":
+        def column(name: str) -> array[int]:
             return intern_values([*map(attrgetter(name), operations)], values, numbers)
 
         return cls(
@@ -124,7 +124,7 @@ class Columns(Struct, frozen=True, dict=True):
         ]
 
 
-def intern_values(cells: Sequence[Value], values: list[Value], numbers: dict[Any, int]) -> "array[int]":
+def intern_values(cells: Sequence[Value], values: list[Value], numbers: dict[Any, int]) -> array[int]:
     """Intern the cells: return their indices in `values`, appending new ones. `numbers` is the lookup table.
 
     Integers, strings, None and flat tuples of these are compared by value, and other objects by identity.

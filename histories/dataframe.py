@@ -2,7 +2,9 @@
 
 from collections.abc import Mapping
 from math import inf
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
+
+lazy import pandas as pd
 
 from splitbrain.errors import HistoryError, UsageError
 
@@ -11,12 +13,12 @@ from .formats.field_names import EXPORTED_COLUMNS
 from .history import History
 from .operation import Operation
 from .value import to_value
+lazy from .formats.detect import has_operations
+lazy from .formats.inference.exported_table import ORDER_OF_TIES, orders_ties
+lazy from .general_reader import read
 
-if TYPE_CHECKING:
-    import pandas as pd
 
-
-def to_pandas(history: History) -> "pd.DataFrame":
+def to_pandas(history: History) -> pd.DataFrame:
     """One row per operation, in the order of the invocations.
 
     Columns: `index`, `process`, `f`, `key`, `input`, `output`, `outcome`, `call` and `return` (positions in the order
@@ -24,8 +26,6 @@ def to_pandas(history: History) -> "pd.DataFrame":
     `key`, `input` and `output` hold the values themselves, so None there is null. `attrs["coarse"]` is
     `History.coarse`. Imports pandas.
     """
-    import pandas as pd
-
     operations = history.operations
     columns = {
         "index": pd.Series([op.index for op in operations], dtype="int64"),
@@ -51,7 +51,7 @@ MAX_EXACT_INTEGER: Final = 2**53
 """Floats represent all integers up to this value exactly."""
 
 
-def from_pandas(frame: "pd.DataFrame", fields: RawOption = "", answers: RawOption = "") -> History:
+def from_pandas(frame: pd.DataFrame, fields: RawOption = "", answers: RawOption = "") -> History:
     """Build a history from the output of `to_pandas`, or from any frame with one row per operation or event.
 
     Columns are inferred like the fields of a file, and `fields` works like `--fields`. Raises `HistoryError` as `load`
@@ -62,7 +62,7 @@ def from_pandas(frame: "pd.DataFrame", fields: RawOption = "", answers: RawOptio
     return from_pandas_with(frame, parse(fields, answers))
 
 
-def from_pandas_with(frame: "pd.DataFrame", options: Options) -> History:
+def from_pandas_with(frame: pd.DataFrame, options: Options) -> History:
     """The same as `from_pandas`, with parsed options."""
     duplicates = frame.columns[frame.columns.duplicated()]
     if len(duplicates):
@@ -76,10 +76,8 @@ def from_pandas_with(frame: "pd.DataFrame", options: Options) -> History:
     return _inferred(frame, options)
 
 
-def _from_exported(frame: "pd.DataFrame", coarse: bool | None, options: Options) -> History:
+def _from_exported(frame: pd.DataFrame, coarse: bool | None, options: Options) -> History:
     """Invert `to_pandas`. `coarse` is None if the frame has lost its `attrs`, as it does in a CSV file."""
-    from .formats.inference.exported_table import ORDER_OF_TIES, orders_ties
-
     history = History([_operation(row) for row in frame.to_dict("records")], coarse=bool(coarse))
     is_order_known = coarse is not None or ("fields", "call") in options
     if is_order_known or "completed" not in frame or not orders_ties(frame.to_dict("list")):
@@ -88,10 +86,7 @@ def _from_exported(frame: "pd.DataFrame", coarse: bool | None, options: Options)
     return ambiguous.with_reader(lambda choices: _inferred(frame, {**options, **choices}))
 
 
-def _inferred(frame: "pd.DataFrame", options: Options) -> History:
-    from .formats.detect import has_operations
-    from .general_reader import read
-
+def _inferred(frame: pd.DataFrame, options: Options) -> History:
     # pandas converts integer columns with missing values to floats, so a written 3 would be read as 3.0.
     plain = frame.convert_dtypes()
     for name in plain.select_dtypes("timedelta"):
@@ -113,7 +108,7 @@ def _inferred(frame: "pd.DataFrame", options: Options) -> History:
     return history
 
 
-def _require_exact_integers(frame: "pd.DataFrame", name: str) -> None:
+def _require_exact_integers(frame: pd.DataFrame, name: str) -> None:
     """Raise HistoryError if pandas has rounded the column's integers, as it does where some are missing."""
     for index, column in enumerate(frame.columns):
         if str(column) == name and frame.dtypes.iloc[index].kind == "f":

@@ -1,7 +1,5 @@
 """The events of a journal: invocations, completions and nemesis events."""
 
-from typing import TypeAlias
-
 import msgspec
 
 from .operation import Outcome, Value
@@ -62,7 +60,7 @@ class NemesisEvent(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     detail: str | None = None
 
 
-Event: TypeAlias = Invocation | Completion | NemesisEvent
+type Event = Invocation | Completion | NemesisEvent
 
 
 def with_pause(op: Invocation, pause: int = 0) -> Invocation:

@@ -9,7 +9,7 @@ For example, `{"cmd": "SET", "reg": "x", "status": "lost"}` may be read with `--
 
 import re
 from collections.abc import Iterable, Mapping
-from typing import Final, TypeAlias
+from typing import Final
 
 import msgspec
 from msgspec import Struct
@@ -19,7 +19,9 @@ from splitbrain.support.advice import Advice, advice_with
 from splitbrain.support.option_lists import assignments, quoted, split, unquoted
 from splitbrain.support.shell import quote
 
-Options: TypeAlias = Mapping[tuple[str, str], str]
+lazy from .formats.field_names import RANKS
+
+type Options = Mapping[tuple[str, str], str]
 """Entries of `--fields`, `--answers` and `--f`: `--fields key=term` is `{("fields", "key"): "term"}`.
 
 Several fields may have no meaning, so `--fields none=term` is `{("none", "term"): ""}`.
@@ -35,10 +37,10 @@ Its value has a line for each operation of the model.
 OWN: Final = "<own>"
 """The kind of every operation under `OWN_MODEL`, so that no rule for a known operation applies."""
 
-RawOption: TypeAlias = "str | Mapping[str, str] | Iterable[str] | None"
+type RawOption = str | Mapping[str, str] | Iterable[str] | None
 """An unparsed option: `client=worker,input=args.value`, or from Python `{"client": "worker"}`."""
 
-TokenMeanings: TypeAlias = Mapping[str, Mapping[str, str]]
+type TokenMeanings = Mapping[str, Mapping[str, str]]
 """Recorded operation name -> token -> meaning."""
 
 MEANINGS: Final = {
@@ -249,8 +251,6 @@ def parse(fields: RawOption = "", answers: RawOption = "") -> Options:
     """Parse `--fields` and `--answers`. Raises `UsageError` if that is not possible."""
     options: dict[tuple[str, str], str] = {}
     for entry in _entries(fields):
-        from .formats.field_names import RANKS  # slow to load
-
         name, equals, names = map(str.strip, entry.partition("="))
         meaning = (
             name

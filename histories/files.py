@@ -13,6 +13,7 @@ from typing import IO, Any, Final
 
 from splitbrain.errors import HistoryError
 from splitbrain.support.threads import reader_threads
+lazy from splitbrain.support.installation import install_command
 
 from . import archives, etcd_report
 from ._native import NATIVE
@@ -168,8 +169,6 @@ def _decompressor(modules: Sequence[str]) -> Callable[[Any], IO[bytes]]:
         with suppress(ImportError):
             open_file: Callable[[Any], IO[bytes]] = import_module(name).open
             return open_file
-    from splitbrain.support.installation import install_command  # Imported lazily, for faster startup.
-
     raise HistoryError(
         f"compressed with zstd, which needs Python 3.14 or a backport: {install_command('backports.zstd')}"
     )

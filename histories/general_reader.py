@@ -20,6 +20,11 @@ from .formats.detect import Spellings, detect, plain_history, records_in
 from .formats.framing import frame_of
 from .history import History
 from .jepsen_store import store_of
+lazy from .formats import jsonl
+lazy from .formats.excerpts import completions
+lazy from .formats.inference.infer import infer
+lazy from .formats.mapping.apply import apply
+lazy from .formats.sampled.reader import try_read
 
 MIN_SAMPLED_BYTES: Final = 500_000
 """For a smaller file, sampling saves no time."""
@@ -52,8 +57,6 @@ def read(
             if any(flag not in ("f", "model") for flag, _ in options):
                 options_text = f"{spelled('fields')} and {spelled('answers')}"
                 raise UsageError(f"{options_text} apply only to third-party history files: omit them for a run")
-            from .formats import jsonl
-
             return jsonl.read(name, data)
     except RecursionError:
         raise HistoryError("nested too deeply", name) from None
@@ -68,8 +71,6 @@ def _with_or_without_calls(
     try:
         return _read_third_party(name, data, format, options, spellings, parsed)
     except HistoryError:
-        from .formats.excerpts import completions
-
         events = completions.events_in(name, data) if format in ("jepsen", "elle") else None
         if not events:
             raise
@@ -80,9 +81,6 @@ def _with_or_without_calls(
 def _read_third_party(
     name: str, data: bytes, format: str, options: Options, spellings: Spellings | None, parsed: History | None = None
 ) -> History:
-    from .formats.inference.infer import infer
-    from .formats.mapping.apply import apply  # slow to load
-
     fast = parsed
     # The fast readers see only `data`, so they cannot use separate spellings.
     if not fast and NATIVE and not spellings:
@@ -127,6 +125,4 @@ def read_by_sample(name: str, data: bytes, format: str, options: Options) -> His
     """Read a large file natively, with a mapping inferred from a sample. Return None if that is not possible."""
     if not NATIVE or len(data) < MIN_SAMPLED_BYTES:
         return None
-    from .formats.sampled.reader import try_read
-
     return try_read(name, data, format, options)

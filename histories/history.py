@@ -8,12 +8,16 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, TypeVar, cast, overload
+from typing import TYPE_CHECKING, Any, overload
 
 from msgspec.structs import replace
+lazy import pandas as pd
+lazy from matplotlib.axes import Axes
 
 from splitbrain.errors import HistoryError, UsageError
-from splitbrain.support.loading import resolve
+lazy from splitbrain.checkers.linearizability.as_porcupine import operations as porcupine_operations
+lazy from splitbrain.reports.html.notebook import history_html
+lazy from splitbrain.reports.html.plot import latencies
 
 from .argument_errors import argument_error, conversion_advice
 from .column_functions import time_range
@@ -25,12 +29,9 @@ from .operation import Operation, Outcome, Value
 from .pairing import events_of, paired
 from .source import File, Source, same_part
 from .value import to_value
-
-if TYPE_CHECKING:
-    import pandas as pd
-    from matplotlib.axes import Axes
-
-H = TypeVar("H", bound="History")
+lazy from .dataframe import from_pandas, to_pandas
+lazy from .dictionaries import from_records
+lazy from .validation import validated_operations
 
 
 @dataclass(frozen=True, repr=False)
@@ -53,7 +54,7 @@ class History:
     coarse: bool = False
     initial: Value = None
     labels: Labels = NO_LABELS
-    source: "Source[History]" = field(default=Source(), compare=False)
+    source: Source[History] = field(default=Source(), compare=False)
 
     if TYPE_CHECKING:  # The constructor accepts wider types than the fields have.
 
@@ -65,7 +66,7 @@ class History:
             coarse: bool = False,
             initial: Value = None,
             labels: Labels = ...,
-            source: "Source[History]" = ...,
+            source: Source[History] = ...,
         ) -> None: ...
 
     def __post_init__(self) -> None:
@@ -74,8 +75,6 @@ class History:
         `call` and `return_` may be any numbers that order the events, such as timestamps. Raises UsageError for an
         argument of the wrong type, and `HistoryError` for inconsistent operations.
         """
-        from .validation import validated_operations  # Imported lazily, because loading a file does not need it.
-
         operations, coarse = validated_operations(_items("operations", self.operations))
         nemesis = tuple(_items("a list of nemesis events", self.nemesis))
         if not all(isinstance(event, NemesisEvent) for event in nemesis):
@@ -84,7 +83,7 @@ class History:
         _set(self, operations=operations, nemesis=nemesis, warnings=warnings, coarse=self.coarse or coarse)
 
     @classmethod
-    def from_events(cls, events: Iterable[Event], warnings: Sequence[str] = ()) -> "History":
+    def from_events(cls, events: Iterable[Event], warnings: Sequence[str] = ()) -> History:
         """Pair invocations with completions; the order of `events` is the real-time order.
 
         Raises `HistoryError` if the events are inconsistent: a completion without its invocation, of another process or
@@ -106,14 +105,14 @@ class History:
         *,
         coarse: bool = False,
         initial: Value = None,
-    ) -> "History":
+    ) -> History:
         """Build a history from columns. `Operation` objects are created on first access."""
         return ColumnarHistory._unchecked(
             columns=columns, nemesis=tuple(nemesis), warnings=tuple(warnings), coarse=coarse, initial=initial
         )
 
     @classmethod
-    def _unchecked(cls: type[H], **fields: object) -> H:
+    def _unchecked[H: History](cls: type[H], **fields: object) -> H:
         """Create a history without validation. Omitted fields have their defaults."""
         history = object.__new__(cls)
         _set(history, **fields)
@@ -135,14 +134,14 @@ class History:
         return self.source.null_stands_for
 
     @property
-    def reread(self) -> "Callable[[Options], History] | None":
+    def reread(self) -> Callable[[Options], History] | None:
         """A function that rereads the file with additional options.
 
         For a subset of a history, it returns that subset.
         """
         return None if self.source.file is None else self._reread
 
-    def _reread(self, options: Options) -> "History":
+    def _reread(self, options: Options) -> History:
         """Reread the file, and repeat the changes that turned the history as `loaded` into this one."""
         file = self.source.file
         assert file is not None
@@ -192,8 +191,8 @@ class History:
     @overload
     def __getitem__(self, index: int) -> Operation: ...
     @overload
-    def __getitem__(self, index: slice) -> "History": ...
-    def __getitem__(self, index: int | slice) -> "Operation | History":
+    def __getitem__(self, index: slice) -> History: ...
+    def __getitem__(self, index: int | slice) -> Operation | History:
         """Return the operation at an index, or a history for a slice."""
         if isinstance(index, slice):
             return self.with_operations(self.operations[index])
@@ -245,9 +244,9 @@ class History:
 
     def _repr_html_(self) -> str:
         """Render the history in a notebook."""
-        return cast(str, resolve("splitbrain.reports.html.notebook:history_html")(self))
+        return history_html(self)
 
-    def filter(self, keep: Callable[[Operation], bool] | None = None, /, **fields: object) -> "History":
+    def filter(self, keep: Callable[[Operation], bool] | None = None, /, **fields: object) -> History:
         """Return a history of the operations for which `keep` is true and whose fields have these values.
 
         `history.filter(key="x", f="read")`, `history.filter(lambda operation: operation.invoked < 10**9)`. A set
@@ -265,48 +264,48 @@ class History:
         )
         return self.with_operations(selected)
 
-    def plot(self, axes: "Axes | None" = None) -> "Axes":
+    def plot(self, axes: Axes | None = None) -> Axes:
         """Draw the latency of every operation over time, with faults shaded. Needs matplotlib.
 
         Draws on `axes`, or on new ones, and returns them.
         """
-        return cast("Axes", resolve("splitbrain.reports.html.plot:latencies")(self, axes))
+        return latencies(self, axes)
 
     def to_porcupine(self) -> list[Any]:
         """The operations for porcupine-py: inputs are `(f, key, input)`, and failed operations are omitted."""
-        return cast(list[Any], resolve("splitbrain.checkers.linearizability.as_porcupine:operations")(self))
+        return porcupine_operations(self)
 
-    def with_operations(self, operations: Iterable[Operation]) -> "History":
+    def with_operations(self, operations: Iterable[Operation]) -> History:
         """Return a copy with a subset or a translation of its operations."""
         return History._unchecked(**self._metadata(), operations=tuple(operations))
 
-    def with_columns(self, columns: Columns, *warnings: str) -> "History":
+    def with_columns(self, columns: Columns, *warnings: str) -> History:
         """Return a copy with translated operations and additional warnings."""
         return ColumnarHistory._unchecked(**self._metadata(), columns=columns).with_warnings(
             (*self.warnings, *warnings)
         )
 
-    def with_warnings(self, warnings: Iterable[str]) -> "History":
+    def with_warnings(self, warnings: Iterable[str]) -> History:
         """Return a copy with its warnings replaced."""
         return self._with(warnings=tuple(warnings))
 
-    def with_initial(self, initial: Value) -> "History":
+    def with_initial(self, initial: Value) -> History:
         """Return a copy with these initial values."""
         return self.with_columns(self.columns)._with(initial=initial)
 
-    def with_labels(self, labels: Labels) -> "History":
+    def with_labels(self, labels: Labels) -> History:
         """Return a copy with these client names and this timestamp format."""
         return self._with(labels=labels)
 
-    def with_source(self, **facts: Any) -> "History":
+    def with_source(self, **facts: Any) -> History:
         """Return a copy with updated source metadata, as in `with_source(began=0)`."""
         return self._with(source=replace(self.source, **facts))
 
-    def with_reading(self, reading: FieldMapping) -> "History":
+    def with_reading(self, reading: FieldMapping) -> History:
         """Return a copy with this field mapping, and a warning for each ambiguity."""
         return self.with_columns(self.columns, *map(str, reading.questions)).with_source(reading=reading)
 
-    def with_reader(self, read: "Callable[[Options], History]") -> "History":
+    def with_reader(self, read: Callable[[Options], History]) -> History:
         """Return a copy with a function that rereads its file with additional options."""
         loaded = self.with_columns(self.columns)  # Its copies share one `columns` object, which `_reread` tests.
         return loaded.with_source(file=File(read, loaded))
@@ -315,30 +314,30 @@ class History:
         """All fields but the operations."""
         return {name: getattr(self, name) for name in ("nemesis", "warnings", "coarse", "initial", "labels", "source")}
 
-    def _with(self, **fields: object) -> "History":
+    def _with(self, **fields: object) -> History:
         """Return a copy with these fields replaced. No cached property may depend on them."""
         return self._unchecked(**{**vars(self), **fields})
 
     @classmethod
-    def from_records(cls, records: Iterable[object], fields: RawOption = "", answers: RawOption = "") -> "History":
+    def from_records(cls, records: Iterable[object], fields: RawOption = "", answers: RawOption = "") -> History:
         """Build a history from dictionaries, dataclasses or named tuples, one per operation or event.
 
         Example record: `{"client": 0, "op": "write", "value": 3, "start": 0.1, "end": 0.2}`. Field names are inferred
         as for files. Use `fields` to map unrecognized ones, as in `{"client": "worker"}`.
         """
-        return cast(History, resolve("splitbrain.histories.dictionaries:from_records")(records, fields, answers))
+        return from_records(records, fields, answers)
 
     @classmethod
-    def from_pandas(cls, frame: "pd.DataFrame", fields: RawOption = "", answers: RawOption = "") -> "History":
+    def from_pandas(cls, frame: pd.DataFrame, fields: RawOption = "", answers: RawOption = "") -> History:
         """Build a history from a DataFrame with one row per operation or event, such as the output of `to_pandas`.
 
         `fields` maps unrecognized columns, as a mapping or as in `"client=worker,input=argument"`.
         """
-        return cast(History, resolve("splitbrain.histories.dataframe:from_pandas")(frame, fields, answers))
+        return from_pandas(frame, fields, answers)
 
-    def to_pandas(self) -> "pd.DataFrame":
+    def to_pandas(self) -> pd.DataFrame:
         """A data frame with one row per operation (columns: see `histories.dataframe`). Imports pandas."""
-        return cast("pd.DataFrame", resolve("splitbrain.histories.dataframe:to_pandas")(self))
+        return to_pandas(self)
 
     @cached_property
     def _by_key(self) -> dict[Value, tuple[Operation, ...]]:

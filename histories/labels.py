@@ -1,10 +1,10 @@
 """A file's client names and timestamp format, so that reports can match the file."""
 
-from typing import Final, Literal, TypeAlias
+from typing import Final, Literal
 
 from msgspec import Struct
 
-Times: TypeAlias = Literal["clock", "nanoseconds", "numbers", "dates", "positions", "none"]
+type Times = Literal["clock", "nanoseconds", "numbers", "dates", "positions", "none"]
 """The kinds of times in a history.
 
 * `clock`: nanoseconds of a clock whose start means nothing, as in our own format.

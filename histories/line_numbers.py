@@ -13,6 +13,10 @@ from .column_functions import rows_with
 from .field_mapping import Options
 from .general_reader import read_by_sample
 from .history import History
+lazy from .formats import jsonl
+lazy from .formats.detect import detect, records_in
+lazy from .formats.inference.infer import infer
+lazy from .formats.mapping.apply import apply
 
 MAX_REREAD_BYTES: Final = 20_000_000
 """The largest file to reread, in bytes. A larger file would delay the message too much."""
@@ -70,12 +74,6 @@ class LineNumbers:
 
 def lines_in(path: str, data: bytes, format: str | None, options: Options) -> tuple[Sequence[int], Sequence[int]]:
     """Return the lines of all invocations and completions, from a reader that records them. They may be empty."""
-    # Most checks need none of these modules.
-    from .formats import jsonl
-    from .formats.detect import detect, records_in
-    from .formats.inference.infer import infer
-    from .formats.mapping.apply import apply
-
     try:
         format = format or detect(path, data)
         if format == "splitbrain":

@@ -17,6 +17,7 @@ from .field_mapping import FieldMapping
 from .formats.parsers.lines import Record, Source
 from .history import History
 from .source import LastLine, Truncation
+lazy from .formats.parsers.records import fields_of
 
 _OWN_HEADER: Final = rb'\s*[^\n]{0,200}"format"\s*:\s*"splitbrain"'
 """Matches the first line of a history that a run has written."""
@@ -86,8 +87,6 @@ def _complete_before(
 
 def _has_known_client(history: History, record: Record) -> bool:
     """Whether the truncated record is from a client with earlier ones. Nothing limits the start of a first one."""
-    from .formats.parsers.records import fields_of
-
     rows_by_client = _outermost_rows(history)
     client_fields = history.reading.fields.get("client", ()) if history.reading else ()
     clients = [value for name, value in fields_of(record) if (name,) == tuple(client_fields)]

@@ -34,12 +34,12 @@ class _Part(msgspec.Struct, frozen=True):
     client_field: str | None
     is_sequential: bool  # No operations overlap, so a file without a client field may be one client.
 
-    def overlaps(self, other: "_Part") -> bool:
+    def overlaps(self, other: _Part) -> bool:
         """Whether both use a key, and their times overlap."""
         overlaps = self.span[0] <= other.span[1] and other.span[0] <= self.span[1]
         return overlaps and not self.keys.isdisjoint(other.keys)
 
-    def may_belong_with(self, other: "_Part") -> bool:
+    def may_belong_with(self, other: _Part) -> bool:
         """Files of one named client each need not overlap: a reader may start after the writer has ended."""
         is_per_client = len(self.clients) == len(other.clients) == 1
         return self.overlaps(other) or (is_per_client and not self.keys.isdisjoint(other.keys))

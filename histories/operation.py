@@ -1,10 +1,10 @@
 """One operation: a request by one process, from its invocation to its completion."""
 
-from typing import Final, Literal, TypeAlias
+from typing import Final, Literal
 
 import msgspec
 
-Value: TypeAlias = "bool | int | float | str | tuple[Value, ...] | None"
+type Value = bool | int | float | str | tuple[Value, ...] | None
 """The type of keys, inputs and outputs. JSON lists become tuples, so that every value is hashable."""
 
 Outcome = Literal["ok", "fail", "info"]
@@ -56,6 +56,6 @@ class Operation(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     """The server or client node that the operation was sent through, where one is known."""
     error: str | None = None
 
-    def precedes(self, other: "Operation") -> bool:
+    def precedes(self, other: Operation) -> bool:
         """Whether this operation had returned before `other` was called."""
         return self.return_ is not None and self.return_ < other.call

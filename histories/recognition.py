@@ -9,6 +9,9 @@ from . import files
 from .field_mapping import NO_OPTIONS
 from .formats.detect import has_operations
 from .store import load_with
+lazy from .formats.field_names import candidate_meanings
+lazy from .formats.parsers.records import fields_of, head_records
+lazy from .formats.vocabulary import OPERATIONS, operation
 
 HEAD_BYTES: Final = 1 << 20
 """The number of leading bytes used to detect the format."""
@@ -30,10 +33,6 @@ def may_be_history(path: str) -> bool:
 
 def _resembles_history(path: str, head: bytes) -> bool:
     """Whether records name operations, or clients and calls; or whether a file that should have records has none."""
-    from .formats.field_names import candidate_meanings
-    from .formats.parsers.records import fields_of, head_records
-    from .formats.vocabulary import OPERATIONS, operation
-
     records = head_records(head)
     if not records:
         return os.path.splitext(path)[1].lower() in _RECORD_SUFFIXES

@@ -61,7 +61,7 @@ def on_key(history: History, key: Value) -> tuple[Operation, ...]:
     return at_rows(history, rows_on(history, [key]))
 
 
-def rows_on(history: History, keys: Iterable[Value]) -> "array[int]":
+def rows_on(history: History, keys: Iterable[Value]) -> array[int]:
     """Return the positions of the operations on these keys."""
     columns = history.columns
     return rows_with(columns.key, _numbers_of({*keys}, columns.key, columns))
@@ -139,7 +139,7 @@ def concerning(
     return history.at(sorted({*rows, *extra_indices}))
 
 
-def _values_in(columns: Columns, rows: "array[int]") -> tuple[Sequence[int], Sequence[Value]]:
+def _values_in(columns: Columns, rows: array[int]) -> tuple[Sequence[int], Sequence[Value]]:
     """Return numbers and their values, including all inputs and outputs of these rows."""
     if 2 * len(rows) > len(columns.values):  # Selecting would take longer than it saves.
         return range(len(columns.values)), columns.values
@@ -147,6 +147,6 @@ def _values_in(columns: Columns, rows: "array[int]") -> tuple[Sequence[int], Seq
     return numbers, [columns.values[number] for number in numbers]
 
 
-def _numbers_of(values: Set[Value], column: "array[int]", columns: Columns) -> Set[int]:
+def _numbers_of(values: Set[Value], column: array[int], columns: Columns) -> Set[int]:
     """Return the numbers that stand for these values in a column."""
     return {number for number in distinct(column) if columns.values[number] in values}

@@ -1,7 +1,6 @@
 """A history's origin. Subsets inherit it, so that they keep the file's ambiguities."""
 
 from collections.abc import Callable, Sequence
-from typing import Generic, TypeVar
 
 from msgspec import Struct
 
@@ -9,11 +8,8 @@ from .field_mapping import FieldMapping, Options
 from .operation import Operation
 from .process_splits import ProcessSplits
 
-H = TypeVar("H")
-"""`History`, whose module imports this one."""
 
-
-class File(Struct, Generic[H], frozen=True):
+class File[H](Struct, frozen=True):
     """A file that can be reread. `read` takes additional options, and `loaded` is its result without any."""
 
     read: Callable[[Options], H]
@@ -42,7 +38,7 @@ class Truncation(Struct, frozen=True):
     """Whether the file may be complete after all, because only its final line break is visibly missing."""
 
 
-class Source(Struct, Generic[H], frozen=True):
+class Source[H](Struct, frozen=True):
     """The facts about the origin of a history."""
 
     reading: FieldMapping | None = None

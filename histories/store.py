@@ -4,7 +4,8 @@ import os
 from collections.abc import Mapping
 from functools import partial
 from importlib import import_module
-from typing import TYPE_CHECKING, Final
+from typing import Final
+lazy from pathlib import Path
 
 from splitbrain.errors import HistoryError, RunDirectoryError, UsageError
 from splitbrain.support import output_file
@@ -19,9 +20,8 @@ from .general_reader import read
 from .history import History
 from .jepsen_store import HISTORIES
 from .transactions import files as transactions
-
-if TYPE_CHECKING:
-    from pathlib import Path
+lazy from .formats.excerpts.detect import extract_excerpt
+lazy from .truncation import read_whole_lines
 
 RECORDED: Final = "history.jsonl"
 """The history in a run directory."""
@@ -90,8 +90,6 @@ def _single_time_warning(history: History) -> str:
 
 
 def _load_excerpt(name: str, data: bytes, format: str | None, options: Options) -> History:
-    from .formats.excerpts.detect import extract_excerpt
-
     excerpt = extract_excerpt(name, data)  # Converts a fragment, as pasted into a bug report, to records.
     history = load_bytes(name, excerpt.records, format, options)
     if not excerpt.has_original_lines:
@@ -105,8 +103,6 @@ def load_bytes(name: str, data: bytes, format: str | None, options: Options) -> 
     """Parse a history from a file's content, whose last line may be truncated."""
     if data.endswith(b"\n") or files.is_bincode(name, data):
         return load_records(name, data, format, options)
-    from .truncation import read_whole_lines
-
     return read_whole_lines({name: data}, partial(_load_only_file, format), options)
 
 
@@ -149,8 +145,6 @@ def save(history: History, path: str | os.PathLike[str], format: str | None = No
         raise argument_error("save() takes a history and a path, as in save(history, 'history.jsonl')", history)
     if not isinstance(path, str | os.PathLike):
         raise argument_error("save() takes the path of a file", path)
-    from pathlib import Path
-
     target = Path(path)
     pack = _COMPRESSORS.get(target.suffix.lower())
     format = format or _format_of(target.with_suffix("") if pack else target)
@@ -168,7 +162,7 @@ def _compressed(content: bytes, module: str, options: Mapping[str, int]) -> byte
     return bytes(import_module(module).compress(content, **options))
 
 
-def _format_of(path: "Path") -> str:
+def _format_of(path: Path) -> str:
     """Choose the output format from the suffix. Raises UsageError for a table format such as `.csv`."""
     if path.suffix.lower() in _TABLE_SUFFIXES:
         advice = "for other formats, export the data frame from history.to_pandas()"

@@ -4,11 +4,9 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from math import inf
-from typing import Final, TypeVar
+from typing import Final
 
 from splitbrain.support.real_time import monotonic
-
-T = TypeVar("T")
 
 RECORDS_PER_CHECK: Final = 1000
 """The number of records between clock checks. A shorter file never times out."""
@@ -36,7 +34,7 @@ def check_deadline(records: int) -> None:
         raise OutOfTimeError
 
 
-def with_deadline_checks(records: Iterable[T]) -> Iterator[T]:
+def with_deadline_checks[T](records: Iterable[T]) -> Iterator[T]:
     """Yield the records, checking the time limit periodically."""
     for count, record in enumerate(records):
         if not count % RECORDS_PER_CHECK:

@@ -25,7 +25,7 @@ class Timings:
     `rows`, `invoked` and `latencies` are ordered by invocation time. Without completions, `latencies` is empty.
     """
 
-    def __init__(self, columns: Columns, rows: "array[int]") -> None:
+    def __init__(self, columns: Columns, rows: array[int]) -> None:
         self.f = str(columns.values[columns.f[rows[0]]])
         self.outcome = OUTCOMES[columns.outcome[rows[0]]]
         self.is_completed = columns.completed[rows[0]] != NO_TIME
@@ -43,12 +43,12 @@ class Timings:
         return sorted_times(self._ended)
 
     @cached_property
-    def latency_order(self) -> "array[int]":
+    def latency_order(self) -> array[int]:
         """The positions in `latencies`, from the shortest to the longest."""
         return rows_by_time(self.latencies)
 
     @cached_property
-    def sorted_latencies(self) -> "array[int]":
+    def sorted_latencies(self) -> array[int]:
         return take_rows(self.latencies, self.latency_order)
 
 
@@ -65,6 +65,6 @@ def timings_of(history: History, since: int = 0) -> list[Timings]:
     return [Timings(columns, part) for part in parts if part]
 
 
-def completion_flags(columns: Columns) -> "array[int]":
+def completion_flags(columns: Columns) -> array[int]:
     """GREATER for each row that has a completion time, and EQUAL for the others."""
     return compare_columns(columns.completed, array("q", [NO_TIME]) * len(columns))

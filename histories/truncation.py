@@ -7,7 +7,7 @@ read again `WITHOUT_LAST_LINE`, so that the check can tell whether its verdict d
 
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
-from typing import Final, TypeAlias
+from typing import Final
 
 from msgspec import Struct
 
@@ -23,7 +23,7 @@ from .source import LastLine
 WITHOUT_LAST_LINE: Final = ("last line", "")
 """The option of `History.reread` that ignores a doubtful last line."""
 
-Contents: TypeAlias = Mapping[str, bytes]
+type Contents = Mapping[str, bytes]
 """The text of each file of a history, by its path."""
 
 

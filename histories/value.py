@@ -2,13 +2,13 @@
 
 import math
 from enum import Enum
-from typing import Final, TypeAlias
+from typing import Final
 
 from splitbrain.errors import HistoryError
 
 from .operation import Value
 
-Json: TypeAlias = "bool | int | float | str | list[Json] | None"
+type Json = bool | int | float | str | list[Json] | None
 
 ATOMS: Final = frozenset((type(None), bool, int, str))
 """Types that are always valid values. Floats are excluded, because NaN and the infinities are invalid."""

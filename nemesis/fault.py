@@ -1,18 +1,18 @@
 """Faults as data: a scheduled `Fault` and its `Trigger`, the injected `Unit`, and the observed `Effect`."""
 
-from typing import TYPE_CHECKING, Final, Literal, TypeAlias
+from typing import TYPE_CHECKING, Final, Literal
 
 import msgspec
 from msgspec.structs import force_setattr
 
 from splitbrain.histories.operation import Value
-from splitbrain.support.loading import resolve
 from splitbrain.support.units import Duration, length_of
 
 from .loss import Loss
 from .selectors import reference_in
+lazy from .family import type_of
 
-KnownFamily: TypeAlias = Literal[
+KnownFamily = Literal[
     "partition", "kill", "pause", "messages.loss", "messages.duplicate", "messages.delay", "messages.hold", "crash",
     "disk.loss", "disk.reorder", "disk.torn", "clock.drift", "clock.jump", "admin", "cpu.slow", "files.limit",
     "files.errors", "files.full", "packets.loss", "packets.delay", "packets.duplicate", "packets.reorder",
@@ -23,7 +23,7 @@ KnownFamily: TypeAlias = Literal[
 """The names that editors complete, in the order in which the types are listed and sampled."""
 
 if TYPE_CHECKING:
-    Family: TypeAlias = KnownFamily | str  # The name of a fault type (family.py). Editors complete the literals.
+    type Family = KnownFamily | str  # The name of a fault type (family.py). Editors complete the literals.
 else:
     Family = str
 
@@ -320,7 +320,6 @@ class Effect(msgspec.Struct, kw_only=True, gc=False):
     @property
     def done(self) -> str:
         """A description of the effect, such as `3 nodes killed`."""
-        type_of = resolve("splitbrain.nemesis.family:type_of")  # The fault types import this module.
         if not self.count:
             return str(type_of(self.family).zero_count_label)
         if self.seen:

@@ -3,9 +3,6 @@
 import math
 from collections.abc import Mapping
 from random import Random
-from typing import TypeVar
-
-Name = TypeVar("Name")
 
 
 def log_uniform(random: Random, low: float, high: float) -> float:
@@ -13,6 +10,6 @@ def log_uniform(random: Random, low: float, high: float) -> float:
     return math.exp(random.uniform(math.log(low), math.log(high)))
 
 
-def weighted(weights: Mapping[Name, int], random: Random) -> Name:
+def weighted[Name](weights: Mapping[Name, int], random: Random) -> Name:
     """Choose a key with a probability proportional to its weight."""
     return random.choices(list(weights), list(weights.values()))[0]

@@ -5,9 +5,8 @@ Links are directed: `(src, dst)` drops the messages from `src` to `dst`. A two-w
 
 from collections.abc import Iterable, Sequence
 from itertools import permutations
-from typing import TypeAlias
 
-Grudge: TypeAlias = tuple[tuple[str, str], ...]
+type Grudge = tuple[tuple[str, str], ...]
 """The cut links, sorted."""
 
 

@@ -48,7 +48,7 @@ class OperationError(HistoryError):
         super().__init__(reason, path, line)
         self.operation = operation
 
-    def at(self, path: str, line: int) -> "OperationError":
+    def at(self, path: str, line: int) -> OperationError:
         """The same error, with the file and the line of the operation."""
         return type(self)(self.reason, self.operation, path, line)
 

@@ -5,10 +5,9 @@ with a field that may hold any `Message`, it is *labelled*: each nested message 
 """
 
 import inspect
-import types
 from collections.abc import Callable, Iterable
 from functools import cache
-from typing import Any, ForwardRef, Literal, TypeGuard, Union, get_args, get_origin, get_type_hints
+from typing import Any, Literal, TypeAliasType, TypeGuard, Union, get_args, get_origin, get_type_hints
 
 import msgspec
 
@@ -20,7 +19,6 @@ from .node import ClientNode, Message, Node
 _SCALARS = frozenset((int, float, bool, type(None), str, bytes))
 _ALLOWED = "int, float, bool, None, str, bytes, tuples of these, and other messages"
 _INT64_LIMIT = 1 << 63
-_VALUE_REFERENCES = ("Value", Value)
 
 
 _handlers: dict[type[Node], dict[type[Message], str]] = {}
@@ -53,7 +51,7 @@ def check_message(message: type[Message]) -> None:
     if message in _validated_classes:
         return
     try:
-        hints = _hints(message)
+        hints = get_type_hints(message)
     except (NameError, TypeError) as error:
         raise ContractError(f"{message.__qualname__}: cannot read its annotations: {error}") from error
     if not message.__struct_config__.frozen:
@@ -178,18 +176,14 @@ def _is_message(annotation: object) -> TypeGuard[type[Message]]:
     return isinstance(annotation, type) and issubclass(annotation, Message) and annotation is not Message
 
 
-def _hints(message: type[Message]) -> dict[str, object]:
-    try:
-        return get_type_hints(message)
-    except NameError:  # `Value` is recursive, and its module may only know it as `splitbrain.Value`
-        return get_type_hints(message, localns={"Value": Value})
-
-
 def _is_polymorphic(annotation: object) -> bool:
-    """Return whether the annotation is the base class `Message`, or the recursive reference inside `Value`."""
-    return annotation is Message or (
-        isinstance(annotation, ForwardRef) and annotation.__forward_arg__ in _VALUE_REFERENCES
-    )
+    return annotation is Message or annotation is Value
+
+
+def _nested_annotations(annotation: object) -> Iterable[object]:
+    if isinstance(annotation, TypeAliasType):
+        return (annotation.__value__,)
+    return get_type_hints(annotation).values() if _is_message(annotation) else get_args(annotation)
 
 
 @cache
@@ -197,13 +191,12 @@ def _is_typed(message: type[Message]) -> bool:
     """Whether the annotations alone tell how to decode the message."""
     annotations: list[object] = [message]
     for annotation in annotations:  # The list grows, until it has every nested annotation.
-        inner = _hints(annotation).values() if _is_message(annotation) else get_args(annotation)
-        annotations += [part for part in inner if part not in annotations]
+        annotations += [part for part in _nested_annotations(annotation) if part not in annotations]
     if any(map(_is_polymorphic, annotations)):
         return False
     try:
         msgspec.msgpack.Decoder(message)
-    except TypeError:  # msgspec rejects unions of similar types, such as `str | bytes`.
+    except TypeError, RecursionError:  # msgspec rejects unions such as `str | bytes`, and recursive aliases.
         return False
     return True
 
@@ -247,17 +240,19 @@ def _decode_labelled(payload: msgspec.Raw) -> Message:
     return message
 
 
-def _check_annotation(annotation: object, where: str) -> None:
+def _check_annotation(annotation: object, where: str, enclosing: tuple[object, ...] = ()) -> None:
     origin = get_origin(annotation)
     arguments: tuple[object, ...]
-    if annotation in _SCALARS or _is_polymorphic(annotation):
+    if annotation in _SCALARS or annotation in enclosing or _is_polymorphic(annotation):
         arguments = ()
+    elif isinstance(annotation, TypeAliasType):
+        arguments = (annotation.__value__,)
     elif _is_message(annotation):
         check_message(annotation)
         arguments = ()
     elif origin is tuple:
         arguments = tuple(part for part in get_args(annotation) if part is not Ellipsis)
-    elif origin in (Union, types.UnionType):
+    elif origin is Union:
         arguments = get_args(annotation)
     elif origin is Literal:
         arguments = tuple(type(value) for value in get_args(annotation))
@@ -265,4 +260,4 @@ def _check_annotation(annotation: object, where: str) -> None:
         type_name = getattr(annotation, "__qualname__", None) if origin is None else None
         raise ContractError(f"{where} is a {type_name or annotation}; allowed types: {_ALLOWED}")
     for argument in arguments:
-        _check_annotation(argument, where)
+        _check_annotation(argument, where, (*enclosing, annotation))

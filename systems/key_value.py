@@ -1,7 +1,6 @@
 """A key-value service for any replication protocol: the store, the client-facing server, and the client."""
 
 from collections.abc import Sequence
-from typing import TypeAlias
 
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value
@@ -15,13 +14,13 @@ RETRY_INTERVAL = 100_000_000
 LOG = "log"
 """The name of the nested node that replicates the store."""
 
-Command: TypeAlias = tuple[str, int, str, Scalar, Scalar, Scalar]
+type Command = tuple[str, int, str, Scalar, Scalar, Scalar]
 """(client, request number, f, key, value, expected value)"""
 
-Output: TypeAlias = Scalar | tuple[Scalar, ...]
+type Output = Scalar | tuple[Scalar, ...]
 """The result of a request: a scalar for one key, or a tuple for several keys."""
 
-Snapshot: TypeAlias = tuple[tuple[tuple[Scalar, Scalar], ...], tuple[tuple[str, int, Output], ...]]
+type Snapshot = tuple[tuple[tuple[Scalar, Scalar], ...], tuple[tuple[str, int, Output], ...]]
 """The values by key, and the last reply to each client."""
 
 

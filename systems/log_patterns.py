@@ -8,7 +8,7 @@ import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import PurePosixPath
-from typing import Any, Final, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple
 
 from splitbrain.errors import UsageError
 
@@ -18,7 +18,7 @@ IGNORE_IN_LOG: Final = "ignore_in_log"
 LOG_OPTIONS: Final = (FAIL_ON_LOG, IGNORE_IN_LOG)
 _LOG_FILE: Final = re.compile(r"[\w./-]+\.(log|out|err|txt)")
 
-FailOnLog: TypeAlias = Sequence[str | tuple[str, str]]
+type FailOnLog = Sequence[str | tuple[str, str]]
 """Each entry is a regular expression for the server's output, or a log file and a regular expression for it."""
 
 
@@ -39,7 +39,7 @@ class LogPatterns:
     files: Sequence[LogFile] = ()
     advice: str = ""
 
-    def __add__(self, other: "LogPatterns") -> "LogPatterns":
+    def __add__(self, other: LogPatterns) -> LogPatterns:
         return LogPatterns(
             (*self.failing, *other.failing),
             (*self.ignored, *other.ignored),

@@ -119,12 +119,12 @@ class Context(Protocol):
         """Write one line to the node's log."""
         ...
 
-    def sub(self, name: str) -> "Context":
+    def sub(self, name: str) -> Context:
         """The context for `self.subnodes[name]`, with its own storage prefix, timers and message namespace."""
         ...
 
     @property
-    def outer(self) -> "Context":
+    def outer(self) -> Context:
         """The parent node's context, for calling its methods from a nested node."""
         ...
 
@@ -143,7 +143,7 @@ class Node:
     see docs/reference/nodes.md#determinism.
     """
 
-    subnodes: Mapping[str, "Node"] = {}
+    subnodes: Mapping[str, Node] = {}
     """Nested nodes by name, set in the constructor. Their messages go to the nested node with the same name at the
     destination. They start and are killed with their parent.
     """

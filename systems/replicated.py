@@ -18,20 +18,20 @@ proposes commands, and is told by its replica when they have been applied.
             ...
 """
 
-from typing import Any, Protocol, TypeAlias
+from typing import Any, Protocol
 
 from .node import Context
 
-Scalar: TypeAlias = bool | int | float | str | None
+type Scalar = bool | int | float | str | None
 
-_One: TypeAlias = Scalar | tuple[Scalar, ...]
-_Two: TypeAlias = Scalar | tuple[_One, ...]
-_Three: TypeAlias = Scalar | tuple[_Two, ...]
-_Four: TypeAlias = Scalar | tuple[_Three, ...]
-_Five: TypeAlias = Scalar | tuple[_Four, ...]
-_Six: TypeAlias = Scalar | tuple[_Five, ...]
+type _One = Scalar | tuple[Scalar, ...]
+type _Two = Scalar | tuple[_One, ...]
+type _Three = Scalar | tuple[_Two, ...]
+type _Four = Scalar | tuple[_Three, ...]
+type _Five = Scalar | tuple[_Four, ...]
+type _Six = Scalar | tuple[_Five, ...]
 
-Data: TypeAlias = Scalar | tuple[_Six, ...]
+type Data = Scalar | tuple[_Six, ...]
 """The type of commands, outputs and snapshots: scalars, or tuples nested up to seven levels deep.
 
 It is opaque to protocols. The levels are spelled out because a message field cannot use a recursive alias.

@@ -9,7 +9,7 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from .codec import check_value
 from .node import Message
 
-_DELETED = object()
+_DELETED = sentinel("_DELETED")
 _NUMBER = re.compile(r"\d+")
 
 
@@ -36,7 +36,7 @@ class Disk:
         """The durable values and the unsynced writes, equal for disks with the same content."""
         return f"<Disk: {sorted(self._durable.items())}, then {[*self._unsynced.values()]}>"
 
-    def copy(self) -> "Disk":
+    def copy(self) -> Disk:
         """Return an independent copy."""
         other = Disk()
         other.visible = dict(self.visible)

@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
+lazy import fcntl  # Windows lacks it, and needs no such directories.
 
 from splitbrain.errors import BenchError, RunDirectoryError
 
@@ -97,8 +98,6 @@ def _locked(directory: Path, *, shared: bool) -> Iterator[Path]:
 
 def _lock(directory: Path, *, shared: bool, wait: bool = True) -> int:
     """A file descriptor that holds a lock on the directory until it is closed."""
-    import fcntl  # Windows lacks it, and needs no such directories.
-
     descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
     try:
         fcntl.flock(descriptor, (fcntl.LOCK_SH if shared else fcntl.LOCK_EX) | (0 if wait else fcntl.LOCK_NB))

@@ -2,9 +2,9 @@
 
 from collections.abc import Callable, Mapping, Sequence
 from math import isqrt
-from typing import Final, TypeAlias
+from typing import Final
 
-Neighbours: TypeAlias = Mapping[str, tuple[str, ...]]
+type Neighbours = Mapping[str, tuple[str, ...]]
 
 
 def line(names: Sequence[str]) -> Neighbours:

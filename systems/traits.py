@@ -5,14 +5,11 @@ They are functions, because a member of `System` or `FaultModel` would become a 
 """
 
 from math import ceil
-from typing import TYPE_CHECKING
 
 from .framework import Framework
 from .groups import defines
 from .system import FaultModel, System
-
-if TYPE_CHECKING:
-    from .stores.protocol import StoreProtocol
+lazy from .stores.protocol import StoreProtocol
 
 
 def has_verified_declaration(system: System) -> bool:
@@ -118,6 +115,6 @@ def may_share_volumes(system: System) -> bool:
     return system.fault_model.application and system.database is not None and defines(system.database, "checks")
 
 
-def _store_protocol(system: System) -> "StoreProtocol | None":
+def _store_protocol(system: System) -> StoreProtocol | None:
     client = getattr(system.database, "client", None) if system.database and system.database._is_store else None
     return None if isinstance(client, type) else client

@@ -75,7 +75,7 @@ PRODUCT_TESTS = {
         {"systems/traits.py", "systems/groups.py", "systems/external/declare.py", "bench/search/churn/planning.py"},
     ),
     "a mode's name": (
-        r'\b(world|mode) (==|!=|in|not in) \(?(None, )?("(simulated|real|local|remote)"|RUNNING|\*STORED_MODES)',
+        r'\b(world|mode) (==|!=|in|not in) \(?(None, )?("(simulated|real|local|remote)"|RUNNING|\*MODES)',
         (),
         {
             "systems/mode_names.py",

@@ -4,13 +4,12 @@ import hashlib
 import re
 import tarfile
 from collections.abc import Iterator
-from typing import IO, Final, TypeVar
+from typing import IO, Final
 
 import msgspec
 
 from ..runtimes.arch.host import is_host_architecture
 
-T = TypeVar("T")
 NAME_ANNOTATIONS: Final = ("io.containerd.image.name", "org.opencontainers.image.ref.name")
 """The annotations that name an image."""
 
@@ -82,7 +81,7 @@ def _has_member(archive: tarfile.TarFile, name: str) -> bool:
     return not {name, f"./{name}"}.isdisjoint(archive.getnames())
 
 
-def _read_json(archive: tarfile.TarFile, name: str, form: type[T]) -> T:
+def _read_json[T](archive: tarfile.TarFile, name: str, form: type[T]) -> T:
     return msgspec.json.decode(open_member(archive, name).read(), type=form)
 
 

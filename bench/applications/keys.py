@@ -2,17 +2,16 @@
 
 import re
 from collections.abc import Iterator, Mapping
-from typing import Any, Final, Literal, TypeAlias, TypeVar
+from typing import Any, Final, Literal
 
 import msgspec
 from msgspec import Struct, field
 
 from splitbrain.errors import UsageError
 
-T = TypeVar("T")
-Variables: TypeAlias = dict[str, str | None] | list[str]
-CommandLine: TypeAlias = str | list[str] | None
-Fault: TypeAlias = Literal["kill", "pause", "partition", "power", "deploy"]
+type Variables = dict[str, str | None] | list[str]
+type CommandLine = str | list[str] | None
+type Fault = Literal["kill", "pause", "partition", "power", "deploy"]
 
 READ_ELSEWHERE: Final = re.compile(r"x-.*|profiles")
 NOT_APPLIED: Final = re.compile(
@@ -162,7 +161,7 @@ class ServiceKeys(Struct, frozen=True):
     extension: Extension = field(default_factory=Extension, name="x-splitbrain")
 
 
-def converted(data: Any, form: type[T]) -> T:
+def converted[T](data: Any, form: type[T]) -> T:
     """Convert `data` to the type `form`. Raises UsageError that names the invalid key."""
     try:
         return msgspec.convert(data, form, strict=False)  # The YAML loader leaves numbers and booleans as strings.

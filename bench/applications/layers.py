@@ -5,11 +5,11 @@ The format is that of the OCI image specification, "Image Layer Filesystem Chang
 
 import os
 import shutil
-import sys
 import tarfile
 from pathlib import Path, PurePosixPath
 from tempfile import TemporaryFile
 from typing import IO, Final
+lazy from compression import zstd
 
 from splitbrain.errors import UsageError
 
@@ -58,11 +58,6 @@ def resolve_in_root(root: Path, path: str | PurePosixPath) -> Path:
 
 
 def _unpack_zstd(layer: IO[bytes], root: Path) -> None:
-    if sys.version_info >= (3, 14):
-        from compression import zstd
-    else:
-        from backports import zstd
-
     with TemporaryFile(dir=root.parent) as plain, zstd.open(layer) as packed:
         try:
             shutil.copyfileobj(packed, plain)

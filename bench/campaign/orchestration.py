@@ -9,7 +9,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
 
 from msgspec.structs import replace
 
@@ -46,9 +46,7 @@ from .tracking.campaign_run import CampaignRun
 from .tracking.failure_db import FailureDatabase, as_text
 from .tracking.retention import load_failure_db, prune
 from .tracking.triage import Triage, triage_of
-
-if TYPE_CHECKING:
-    from .execution.dask_pool import Cluster
+lazy from .execution.dask_pool import Cluster
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -203,14 +201,12 @@ def _create_executor(
     bundler: Bundler | None,
     early: EarlyVerdicts,
     console: CampaignConsole,
-) -> "tuple[Cluster | Pool, int]":
+) -> tuple[Cluster | Pool, int]:
     """Return the executor and the number of tests that it runs concurrently."""
     limits = settings.limits
     if settings.cluster is None:
         concurrency = 1 if all(job.is_real_time for job in plan.tests) else settings.jobs
         return Pool(concurrency, limits, early=early, on_slow_run=console.note, on_note=console.note), concurrency
-    from .execution.dask_pool import Cluster  # Dask is optional.
-
     bundle = (bundler or Bundler(plan.tests, limits, console.note)).bundle
     cluster = Cluster(settings.cluster, limits, plan.tests, bundle, settings.worker_wait_seconds, early, console.warn)
     return cluster, cluster.threads

@@ -6,16 +6,13 @@ exit code nor its log tells which. So the exit is `Observed` with the watchdog a
 """
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from splitbrain.reports.model.pass_rule import scopes_of
 from splitbrain.reports.model.reason_codes import InconclusiveReason
-
-if TYPE_CHECKING:
-    from splitbrain.reports.model.record import Grade, RunRecord
+lazy from splitbrain.reports.model.record import Grade, RunRecord
 
 
 class Explanation(Struct, frozen=True):
@@ -68,12 +65,12 @@ class Observed(Struct, frozen=True):
 class Decision(Struct, frozen=True):
     """The outcome of a run. `unconfirmed_failure` names the failure that keeps an inconclusive run from passing."""
 
-    grade: "Grade"
+    grade: Grade
     sentence: str = ""
     code: str = ""
     unconfirmed_failure: str = ""
 
-    def applied_to(self, record: "RunRecord") -> "RunRecord":
+    def applied_to(self, record: RunRecord) -> RunRecord:
         """Return the record of a run whose provisional failure the control runs have left unconfirmed."""
         return replace(
             record,

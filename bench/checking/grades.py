@@ -6,7 +6,7 @@ violated invariant, assertion or check.
 """
 
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from splitbrain.checkers.checker import Budget, Checker, model_in
 from splitbrain.checkers.models.model import Model
@@ -15,13 +15,12 @@ from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.compat.former_codes import reason_code_of
 from splitbrain.histories.history import History
 from splitbrain.reports.model.reason_codes import CHECKER_ERROR, InconclusiveReason
+lazy from splitbrain.checkers.consistency import grading
+lazy from splitbrain.checkers.consistency.grading import Graded
+lazy from splitbrain.reports.model.failure import FailureSource
+lazy from splitbrain.reports.model.record import Crash, Finding, Grade, Liveness, RunRecord
 
 from .decision import Observed, decide
-
-if TYPE_CHECKING:
-    from splitbrain.checkers.consistency.grading import Graded
-    from splitbrain.reports.model.failure import FailureSource
-    from splitbrain.reports.model.record import Crash, Finding, Grade, Liveness, RunRecord
 
 CHECK_INTERRUPTED: Final = "the check was interrupted; the history is complete"
 UNFINISHED: Final = "no violation in the recorded history, but the run saved no results"
@@ -35,11 +34,11 @@ class CheckerError(Verdict):
 def grade_of(
     history: History,
     verdicts: Sequence[Verdict],
-    record: "RunRecord | None" = None,
+    record: RunRecord | None = None,
     *,
     has_other_checkers: bool = False,
     interrupted: str = "",
-) -> "tuple[Grade, str]":
+) -> tuple[Grade, str]:
     """Return the overall verdict of a checked file, and its reason.
 
     `record` is that of the file's run. If the run's own checkers are not loaded, their stored verdict counts too.
@@ -69,12 +68,12 @@ def grade_of(
 
 def failure_sentences(
     verdicts: Sequence[Verdict],
-    crashes: "Sequence[Crash]" = (),
-    findings: "Sequence[Finding]" = (),
-    liveness: "Liveness | None" = None,
+    crashes: Sequence[Crash] = (),
+    findings: Sequence[Finding] = (),
+    liveness: Liveness | None = None,
     *,
     had_faults: bool = True,
-) -> "Iterator[tuple[FailureSource, str]]":
+) -> Iterator[tuple[FailureSource, str]]:
     """Yield the record of each failure with its message. The history shows only the violations in `verdicts`."""
     yield from ((crash, crash.sentence) for crash in crashes)
     yield from ((verdict, verdict.reason) for verdict in verdicts if verdict.validity is Validity.INVALID)
@@ -106,26 +105,24 @@ def pass_reason(verdicts: Sequence[Verdict]) -> str:
     return "; ".join(verdict.reason for verdict in verdicts)
 
 
-def is_cut_short(record: "RunRecord") -> bool:
+def is_cut_short(record: RunRecord) -> bool:
     """Whether the run itself was interrupted, and not only the check of its history."""
     return record.grade == "interrupted" and "unchecked" not in record.doubts
 
 
-def weaker_guarantees(history: History, model: Model, verdict: Verdict, budget: Budget) -> "Graded | None":
+def weaker_guarantees(history: History, model: Model, verdict: Verdict, budget: Budget) -> Graded | None:
     """Find the weaker guarantees that a nonlinearizable history still meets.
 
     Return None if the verdict is not invalid, or if the model does not know all operations.
     """
     if verdict.validity is not Validity.INVALID or any(f not in model.functions for f, _ in history.counts):
         return None  # The model covers only some of the operations.
-    from splitbrain.checkers.consistency import grading
-
     return grading.grade(history, model, budget, grading.suspect_keys(verdict))
 
 
 def first_weaker_guarantees(
     history: History, checkers: Sequence[Checker], verdicts: Sequence[Verdict], budget: Budget
-) -> "Graded | None":
+) -> Graded | None:
     """Find the weaker guarantees for the first linearizability violation, or return None.
 
     `checkers` and `verdicts` correspond by position.
@@ -139,16 +136,14 @@ def first_weaker_guarantees(
     return None
 
 
-def format_guarantees(graded: "Graded | None") -> tuple[str, ...]:
+def format_guarantees(graded: Graded | None) -> tuple[str, ...]:
     """Format the weaker guarantees for display."""
     if graded is None:
         return ()
-    from splitbrain.checkers.consistency import grading
-
     return grading.lines(graded)
 
 
-def _stored_failures(record: "RunRecord", verdicts: Sequence[Verdict]) -> list[Observed]:
+def _stored_failures(record: RunRecord, verdicts: Sequence[Verdict]) -> list[Observed]:
     crashes = [crash for crash in record.crashes if not crash.excuse]
     had_faults = bool(record.faults_begun)
     sentences = failure_sentences(verdicts, crashes, record.findings, record.liveness, had_faults=had_faults)

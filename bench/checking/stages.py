@@ -5,7 +5,7 @@ Each stage is reported immediately, so an interrupt loses only the later stages.
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from msgspec import Struct
 
@@ -19,12 +19,11 @@ from splitbrain.support.advice import TIME_OPTION
 from splitbrain.support.interrupts import INTERRUPTS
 from splitbrain.support.overrun import Overrun
 from splitbrain.support.real_time import monotonic
+lazy from splitbrain.checkers.consistency.grading import Graded
 
 from ..verdict_guard import VerdictGuard
 from .grades import first_weaker_guarantees
-
-if TYPE_CHECKING:
-    from splitbrain.checkers.consistency.grading import Graded
+lazy from .guarded_checker import error_verdict
 
 COUNTEREXAMPLE_STAGE: Final = "looking for a counterexample"
 WEAKER_GUARANTEES_STAGE: Final = "looking for weaker guarantees"
@@ -39,7 +38,7 @@ class Verdicts(Struct, frozen=True):
     """
 
     verdicts: tuple[Verdict, ...]
-    graded: "Graded | None" = None
+    graded: Graded | None = None
     next: str = ""
     interrupted: bool = False
     notes: tuple[str, ...] = ()
@@ -99,8 +98,6 @@ def _first_verdicts(checkers: Sequence[Checker], staged: Sequence[Iterator[Verdi
         except Overrun:  # Another checker may have found a violation, or may still find one.
             verdict = Verdict(checker.name, Validity.UNKNOWN, OUT_OF_TIME)
         except (Exception, SystemExit) as error:
-            from .guarded_checker import error_verdict  # Most checks do not need this import.
-
             errors.append(error)
             verdict = error_verdict(checker.name, error)
         has_violation |= verdict.validity is Validity.INVALID

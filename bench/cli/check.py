@@ -2,6 +2,7 @@
 
 import os
 from typing import Any, Final
+lazy from pathlib import Path
 
 import click
 
@@ -18,6 +19,9 @@ from .help import Command
 from .option_types import duration_option, integer_option, memory_option
 from .project_defaults import isolation
 from .verbosity import verbosity_options
+lazy from ..storage.lookup import resolve_result
+lazy from .run_argument import warn_if_outdated
+lazy from .terminal import display_path
 
 _GIBIBYTE: Final = 2**30
 
@@ -134,12 +138,6 @@ def _located(path: str, runs: str) -> str:
     is_in_campaign = any(os.path.isfile(os.path.join(path, folder, CAMPAIGN)) for folder in (".", ".."))
     if not (may_be_name or is_in_campaign or path.endswith(".html")):
         return path
-    from pathlib import Path  # Checking a file does not need these imports.
-
-    from ..storage.lookup import resolve_result
-    from .run_argument import warn_if_outdated
-    from .terminal import display_path
-
     try:
         directory = resolve_result(path, Path(runs)).directory
     except RunDirectoryError:

@@ -6,7 +6,7 @@ A `CheckResult` has one verdict per checker. Its `choice` holds the checkers and
 
 import os
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, Final, TypeVar, cast
+from typing import Any, Final, cast
 
 import msgspec
 
@@ -22,13 +22,15 @@ from splitbrain.reports.terminal.line import TONES, Line
 from splitbrain.support import output_file
 from splitbrain.support.garbage_collection import without_collector
 from splitbrain.support.shell import join, quote
+lazy from splitbrain.checkers.consistency.grading import as_data
+lazy from splitbrain.reports.counterexample.explain import explain, explanations, named_rows
+lazy from splitbrain.reports.html.run_page import render_check, render_summary
 
 from ..checking.files.check_history import CheckResult
 from ..checking.files.checker_choice import assumptions_of
 from ..checking.grades import format_guarantees
 from .verbosity import verbosity
 
-_Content = TypeVar("_Content")
 _VALUES: Final = ("key", "keys", "value")
 """The JSON fields that contain history data, in which client names must not be replaced."""
 
@@ -90,8 +92,6 @@ def _violation_texts(checked: CheckResult) -> list[list[str]]:
     for verdict in checked.verdicts:
         if not verdict.evidence:
             continue
-        from splitbrain.reports.counterexample.explain import explanations
-
         for explanation in explanations(verdict, checked.history, checked.started_at):
             sentence, *rest = explanation.lines()
             violations.append([f"{anomaly_name(explanation.anomaly)}: {sentence}", *rest])
@@ -142,8 +142,6 @@ def _named_rows(checked: CheckResult) -> list[str]:
     bare = [each for each in checked.verdicts if each.validity is Validity.INVALID and not each.evidence]
     if not bare:
         return []
-    from splitbrain.reports.counterexample.explain import named_rows
-
     return [row for verdict in bare for row in named_rows(verdict, checked.choice.history, checked.started_at)]
 
 
@@ -156,7 +154,7 @@ def _weaker_guarantees(checked: CheckResult) -> Sequence[str]:
     return [with_client_names(line, names) for line in lines]
 
 
-def _with_client_names(checked: CheckResult, content: _Content) -> _Content:
+def _with_client_names[Content](checked: CheckResult, content: Content) -> Content:
     """Substitute the file's own client names in a message, or in nested data that contains messages."""
     names = names_in_file(checked.history.labels)
 
@@ -167,7 +165,7 @@ def _with_client_names(checked: CheckResult, content: _Content) -> _Content:
             return [*map(named, part)]
         return with_client_names(part, names) if type(part) is str else part
 
-    return cast("_Content", named(content)) if names else content
+    return cast("Content", named(content)) if names else content
 
 
 def hint(model: str) -> str:
@@ -181,9 +179,6 @@ def _linearization(verdict: Verdict) -> list[dict[str, object]] | None:
 
 def to_json(checked: CheckResult) -> str:
     """Encode the result as a single-line JSON object."""
-    from splitbrain.checkers.consistency.grading import as_data
-    from splitbrain.reports.counterexample.explain import explain
-
     verdicts = checked.verdicts
     first = next((verdict for verdict in verdicts if verdict.validity is not Validity.VALID), verdicts[0])
     explained = [line for each in verdicts for line in explain(each, checked.history, checked.started_at)]
@@ -226,8 +221,6 @@ def to_json(checked: CheckResult) -> str:
 @without_collector()
 def report_page(checked: CheckResult) -> str:
     """Render the HTML report. If the time has run out, it has only the text of the terminal."""
-    from splitbrain.reports.html.run_page import render_check, render_summary
-
     label = os.path.basename(os.path.normpath(checked.path))
     if checked.is_cut_short:
         lines = [line.text for line in (headline(checked), *details(checked, checked))]

@@ -5,7 +5,7 @@ reached stands, with a note.
 """
 
 from collections.abc import Callable, Iterator
-from typing import Final, TypeVar
+from typing import Final
 
 from msgspec.structs import replace
 
@@ -15,8 +15,6 @@ from splitbrain.support.overrun import Overrun, limit_overrun
 
 from ..checking.files.check_result import CheckResult
 from ..checking.stages import OUT_OF_TIME
-
-T = TypeVar("T")
 
 GRACE_SECONDS: Final = 1.0
 """The CPU seconds for which a stage may run after the limit. Most stop by themselves, with a more specific reason."""
@@ -46,7 +44,7 @@ class CheckTimer:
             last = unknown(OUT_OF_TIME) if checked is None else replace(checked, stage=replace(checked.stage, next=""))
             yield replace(last, is_cut_short=checked is not None)
 
-    def output(self, render: Callable[[CheckResult], T], checked: CheckResult) -> T:
+    def output[T](self, render: Callable[[CheckResult], T], checked: CheckResult) -> T:
         """Render a result. If that takes too long, render it without the parts that `is_cut_short` omits."""
         grace = max(GRACE_SECONDS, OUTPUT_GRACE_SHARE * (self._clock.budget.seconds or 0))
         try:

@@ -13,7 +13,8 @@ from contextlib import contextmanager
 from fnmatch import fnmatch
 from functools import partial
 from itertools import islice
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
+lazy from traceback import extract_tb
 
 from splitbrain.checkers.checker import Budget, Checker
 from splitbrain.checkers.models import NAMES, Model
@@ -46,9 +47,9 @@ from .histories import (
 from .output import echo
 from .terminal import show
 from .verbosity import verbosity
-
-if TYPE_CHECKING:
-    from ..definition.workload import Workload
+lazy from ..checking.files.joined_files import check_joined, compare_joined_and_separate, groups_among, name_of
+lazy from ..definition import catalogue
+lazy from ..definition.workload import Workload
 
 
 @rare_collections()
@@ -181,8 +182,6 @@ def _checks(
     files = [*dict(checks)]
     if len(files) < 2 or join is False:
         return [check for _, check in checks]
-    from ..checking.files.joined_files import check_joined, compare_joined_and_separate, groups_among, name_of
-
     if join:
         return [_Check(files[0], [*paths, "--join"], partial(check_joined, files, options_for(files[0]), budget))]
     # Without --join or --no-join, compare both interpretations. If their verdicts differ, the user must choose.
@@ -218,8 +217,6 @@ def _reporting_model_errors(model: Model | None) -> Iterator[None]:
     except SplitbrainError, MemoryError:
         raise
     except Exception as error:
-        from traceback import extract_tb
-
         # The model is at fault if the traceback passes through the file that defines its `step`.
         file = getattr(getattr(model and model.step, "__code__", None), "co_filename", None)
         lines = [frame.lineno for frame in extract_tb(error.__traceback__) if frame.filename == file]
@@ -302,9 +299,7 @@ def _parse_model(text: str) -> tuple[str, Model | Checker]:
     return pattern, model_named(name)
 
 
-def _workload(name: str) -> "Workload":
-    from ..definition import catalogue
-
+def _workload(name: str) -> Workload:
     return catalogue.workload(name if ":" in name else name.replace("-", "_"))
 
 

@@ -8,6 +8,9 @@ import click
 from splitbrain.reports.formatting.text import printable
 
 from ..exit_codes import NOT_A_PASS
+lazy from ..runtimes.live_cluster.cleaning import restore
+lazy from ..runtimes.live_cluster.undo_log import abandoned
+lazy from ..runtimes.processes.workspace import clean
 
 
 @click.command()
@@ -30,9 +33,6 @@ def command(forget: bool) -> int:
 
 def _restore_clusters(forget: bool) -> list[bool]:
     """Restore the clusters of abandoned runs. Return, for each run, whether it was restored or forgotten."""
-    from ..runtimes.live_cluster.cleaning import restore
-    from ..runtimes.live_cluster.undo_log import abandoned
-
     restored = []
     for undo_log in abandoned():
         done = restore(undo_log, lambda line: click.echo(printable(line)))
@@ -46,8 +46,6 @@ def _restore_clusters(forget: bool) -> list[bool]:
 
 
 def _remove_workspaces() -> bool:
-    from ..runtimes.processes.workspace import clean
-
     removed = clean()
     if removed.workspaces:
         click.echo(f"stopped {removed.processes} processes, removed {removed.workspaces} workspaces")

@@ -4,10 +4,12 @@ import sys
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Final
+lazy import json
 
 import click
 
 from splitbrain.support.interrupts import INTERRUPTS
+lazy from splitbrain.reports.formatting.text import printable_json
 
 from .output import echo
 
@@ -39,8 +41,6 @@ class CommandState:
             echo(f"splitbrain: {message}", err=True)
 
     def print_json(self, encoded: str) -> None:
-        from splitbrain.reports.formatting.text import printable_json  # Most commands do not need this import.
-
         with INTERRUPTS.deferred():
             self.owes_json = False
             text = printable_json(encoded)
@@ -49,8 +49,6 @@ class CommandState:
     def finish(self, code: int) -> int:
         """Print an object of the kind `error` if the command failed before it printed its own. Return `code`."""
         if self.owes_json and self.errors:
-            import json  # Most commands do not need this import.
-
             message = "\n".join(self.errors)
             document = {"schema": SCHEMA, "kind": "error", "message": message, "exit_code": code}
             with suppress(OSError):

@@ -10,12 +10,14 @@ import click
 from splitbrain import __version__
 from splitbrain.support.garbage_collection import loading_modules
 from splitbrain.support.loading import resolve
+lazy from splitbrain.reports.formatting.text import printable
 
 from ..exit_codes import BAD_INPUT, INVALID
 from ..verdict_guard import VerdictGuard
 from .command_state import CommandState, current_state
 from .help import write_examples
 from .project_defaults import defaults_for
+lazy from .hints import command_hint, option_hint
 
 COMMANDS: Final = {
     "demo": "Find a planted bug, then test the same cluster without it.",
@@ -73,8 +75,6 @@ class LazyGroup(click.Group):
                 ctx.exit()
             args = [*args[1:], "--help"]
         if args[0] not in COMMANDS and not args[0].startswith("-") and not ctx.resilient_parsing:
-            from .hints import command_hint  # Correct command lines do not need it.
-
             ctx.fail(f"No such command {args[0]!r}. {command_hint(args[0], COMMANDS)}")
         name, command, rest = super().resolve_command(ctx, args)
         if name is not None and not ctx.resilient_parsing and {"--help", "--help-all"}.isdisjoint(rest):
@@ -120,8 +120,6 @@ def dispatch(arguments: Sequence[str], state: CommandState) -> int:
     # errors, and describes them in `notes`. Only then is the code after this block reached.
     with VerdictGuard("the command", state.has_failed) as guard:
         return _exit_code(arguments, state)
-    from splitbrain.reports.formatting.text import printable  # Most commands do not need this import.
-
     state.print_error(printable(guard.notes[0]))
     return INVALID
 
@@ -135,8 +133,6 @@ def _exit_code(arguments: Sequence[str], state: CommandState) -> int:
     try:
         code = cli.main(list(arguments), prog_name="splitbrain", standalone_mode=False, obj=state)
     except click.ClickException as error:
-        from splitbrain.reports.formatting.text import printable
-
         hinted = _with_hint(error)
         state.errors.append(printable(hinted.format_message()))
         with suppress(OSError):
@@ -149,8 +145,6 @@ def _exit_code(arguments: Sequence[str], state: CommandState) -> int:
 
 def _with_hint(error: click.ClickException) -> click.ClickException:
     """Click suggests options by spelling alone, so it offers --keys for --nodes."""
-    from .hints import option_hint
-
     if isinstance(error, click.NoSuchOption) and error.ctx is not None:
         hint = option_hint(error.option_name, error.ctx.command, _load)
         return click.UsageError(f"No such option {error.option_name!r}. {hint}".rstrip(), error.ctx)

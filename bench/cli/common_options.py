@@ -5,7 +5,8 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import wraps
 from pathlib import Path
-from typing import Any, TypeVar, cast
+from typing import Any, cast
+lazy import secrets
 
 import click
 
@@ -15,10 +16,8 @@ from splitbrain.support.units import SECOND
 from ..definition.hosts import PYTHON, Remote, parse_host, read_hosts
 from .option_types import duration_option, integer_option, memory_option
 
-F = TypeVar("F", bound=Callable[..., Any])
 
-
-def runs_dir(command: F) -> F:
+def runs_dir[F: Callable[..., Any]](command: F) -> F:
     """Add `--runs-dir` to a command."""
     return click.option(
         "--runs-dir",
@@ -42,7 +41,7 @@ def _ignored_if_new(context: click.Context, option: click.Parameter, runs: Path)
     return runs
 
 
-def budget(command: F) -> F:
+def budget[F: Callable[..., Any]](command: F) -> F:
     """Add the checker's limit options. The command receives them as `budget`."""
 
     @wraps(command)
@@ -70,7 +69,7 @@ def budget(command: F) -> F:
     return cast(F, decorated)
 
 
-def shrinking(command: F, default: str = "10s") -> F:
+def shrinking[F: Callable[..., Any]](command: F, default: str = "10s") -> F:
     """Add the shrinking options. The command receives `shrink_seconds`, which is 0 if shrinking is disabled."""
 
     @click.option(
@@ -89,7 +88,7 @@ def shrinking(command: F, default: str = "10s") -> F:
     return cast(F, combined)
 
 
-def hosts(command: F) -> F:
+def hosts[F: Callable[..., Any]](command: F) -> F:
     """Add the SSH options. The command receives them as `remote`, which is None if there are no hosts."""
 
     @wraps(command)
@@ -140,6 +139,4 @@ def hosts(command: F) -> F:
 
 def random_seed() -> int:
     """Return a random seed that is short enough to type."""
-    import secrets
-
     return secrets.randbelow(1_000_000)

@@ -82,6 +82,7 @@ from .simulator_hint import simulator_hint
 from .stale_read_hint import stale_read_hint
 from .terminal import display_path, reporter, show, table_width
 from .verbosity import verbosity, verbosity_options
+lazy from .missing_trace import record_trace
 
 # The default filter, which selects only the events that explain the failure.
 KEY_EVENTS: Final = Filter()
@@ -323,8 +324,6 @@ def _without_violation(path: Path, record: RunRecord, *, lists_events: bool) -> 
 
 def _events_without_failure(directory: Path, record: RunRecord, event_filter: Filter) -> Iterator[Line]:
     """List the events of a run that did not fail. It has no key events, so every filter implies --all."""
-    from .missing_trace import record_trace  # Failed runs do not need this import.
-
     trace = read_trace(directory)
     # The trace of a long run covers only one window, so --since records a new one that starts there.
     if trace is None or (event_filter.since and catalogue.may_load()):

@@ -9,6 +9,7 @@ import sys
 from collections.abc import Sequence
 from contextlib import suppress
 from typing import Final
+lazy import subprocess
 
 from splitbrain.support.debugger import is_under_debugger
 
@@ -51,8 +52,6 @@ def fix_hashes(arguments: Sequence[str]) -> None:
                 os.execve(sys.executable, command, environment)
             finally:
                 signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGINT})
-        import subprocess
-
         child = subprocess.Popen(command, env=environment)
         while True:
             with suppress(KeyboardInterrupt):  # The child receives Ctrl-C too, and handles it.

@@ -4,14 +4,13 @@ from ..campaign.execution.job import Job
 from ..definition.test import Test
 from ..search.sizes import SIZES
 from .run_options import RunOptions
+lazy from ..campaign.execution.code_coverage import require_traceable
 
 
 def job_for(requested: RunOptions, test: Test) -> Job:
     """Wrap the test in a job, with the checker limits and recording options."""
     budget = (requested.budget.seconds, requested.budget.configurations, requested.budget.bytes)
     if requested.coverage:
-        from ..campaign.execution.code_coverage import require_traceable  # coverage.py is slow to load
-
         require_traceable(test)
     # A search may vary the workload and sizes such as `servers`, except for those that the user set.
     fixed = tuple(name for name in (*SIZES, "workload") if requested.fields.get(name) is not None)

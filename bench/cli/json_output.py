@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping
 from contextlib import redirect_stdout
 from functools import wraps
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 import msgspec
@@ -27,9 +27,7 @@ from ..storage.file_names import REPORT, SHRUNK_DIR
 from ..storage.run_directory import Results, read_results
 from .command_state import SCHEMA, current_state
 from .terminal import display_path
-
-if TYPE_CHECKING:
-    from ..pipeline.run import RunResult
+lazy from ..pipeline.run import RunResult
 
 Document = Mapping[str, object]
 Output = tuple[int, Callable[[], Document]]
@@ -78,7 +76,7 @@ def run_document(test: Test, directory: Path | None, results: Results, smallest:
     }
 
 
-def result_document(result: "RunResult") -> Document:
+def result_document(result: RunResult) -> Document:
     """Build the document of a run that has just finished."""
     smallest = None if result.directory is None else read_results(result.directory / SHRUNK_DIR)
     results = results_of(result.record, result.history, result.verdicts)

@@ -20,6 +20,10 @@ from splitbrain.reports.formatting.text import pluralize, printable
 from splitbrain.reports.terminal.line import Line
 from splitbrain.systems.external.catalogue import DATABASES, missing_driver
 from splitbrain.systems.system import System
+lazy from splitbrain.systems.knobs import describe_range
+lazy from splitbrain.systems.running.clients import ALIASES, CLIENTS, client_named
+lazy from splitbrain.systems.running.description import WORKLOADS
+lazy from splitbrain.systems.running.settings import COMMON, variables_of
 
 from ..definition import catalogue
 from ..exit_codes import SEVERITY, VALID
@@ -176,11 +180,6 @@ def _origin(name: str) -> str:
 
 def options(name: str) -> list[Document]:
     """Show the options of a system, and return them as items."""
-    from splitbrain.systems.knobs import describe_range
-    from splitbrain.systems.running.clients import ALIASES, CLIENTS, client_named
-    from splitbrain.systems.running.description import WORKLOADS
-    from splitbrain.systems.running.settings import COMMON, variables_of
-
     # `client` connects to a running cluster of this database. It is None if there is no such client.
     kind = ALIASES.get(name, name)
     client = client_named(kind) if kind in CLIENTS else None

@@ -13,17 +13,18 @@ For example:
 import os
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from itertools import takewhile
-from typing import Any, Final, TypeVar
+from typing import Any, Final
+lazy import json
+lazy from difflib import get_close_matches
 
 import click
 
 from splitbrain.errors import UsageError
+lazy from splitbrain.reports.formatting.text import printable
 
 from ..definition.paths import rebase_command, rebase_name, rebase_path
 from ..definition.project import ISOLATED, SHARED_KEYS, TEST_NEUTRAL_KEYS, project_table
 from .output import echo
-
-F = TypeVar("F", bound=Callable[..., Any])
 
 TEST_COMMANDS: Final = ("run", "campaign")
 """The commands that take all their options from the main table."""
@@ -69,7 +70,7 @@ def defaults_for(
     return defaults
 
 
-def isolation(command: F) -> F:
+def isolation[F: Callable[..., Any]](command: F) -> F:
     """Add `--isolated` to a command. `defaults_for` looks for it before the command line is parsed."""
     return click.option(
         ISOLATED,
@@ -93,10 +94,6 @@ def _not_overridden(
 
 
 def _note(path: str, defaults: Mapping[str, Any]) -> str:
-    import json  # Imported here for faster startup.
-
-    from splitbrain.reports.formatting.text import printable
-
     pairs = (f"{key} = {json.dumps(value, ensure_ascii=False, default=str)}" for key, value in defaults.items())
     return printable(f"note: defaults from {os.path.relpath(path)}: {', '.join(pairs)}")
 
@@ -115,8 +112,6 @@ def _options(command: click.Command) -> dict[str, click.Parameter]:
 def _require_known(keys: Iterable[str], known: Collection[str], where: str, tables: Collection[str] = ()) -> None:
     for key in keys:
         if key not in known:
-            from difflib import get_close_matches
-
             close = get_close_matches(key, [*known, *(each for each in tables if each != key)], 1)
             hint = f"did you mean {close[0]}?" if close else "the keys are flags without the dashes, such as runs-dir"
             raise UsageError(f"{where} has no key {key!r}: {hint}")

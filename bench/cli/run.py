@@ -29,6 +29,7 @@ from .run_options import RunOptions, run_options
 from .run_output import CAMPAIGN, run_and_show
 from .terminal import announce
 from .verbosity import verbosity_options
+lazy from .campaign_file import is_campaign_file
 
 UNTIL_FAILURE_SEEDS: Final = 1000
 """Number of seeds that --until-failure tries by default."""
@@ -159,8 +160,6 @@ def _load_test(requested: RunOptions, system: str, seed: int | None) -> Test:
 def _is_campaign_file(name: str) -> bool:
     if not name.lower().endswith(".toml"):
         return False
-    from .campaign_file import is_campaign_file  # It loads the code of campaigns.
-
     return is_campaign_file(name)
 
 

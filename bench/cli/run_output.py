@@ -39,6 +39,7 @@ from .simulator_hint import simulator_hint
 from .stale_read_hint import stale_read_hint
 from .terminal import Reporter, announce, display_path, reporter, show, table_width
 from .verbosity import verbosity
+lazy from ..shrinking.stored_run import shrink_and_save
 
 # The folder in the runs directory.
 CAMPAIGN = "default"
@@ -237,8 +238,6 @@ def shrink_with_notes(
     result: RunResult, directory: Path, time_budget: TimeBudget, progress: Reporter
 ) -> tuple[CheckedRun | None, list[Line]]:
     """Shrink a failed run. Return the shrunk run, if any, and notes for the user if shrinking did not finish."""
-    from ..shrinking.stored_run import shrink_and_save  # Valid runs do not need this import.
-
     shrunk = None
     finished = False
     investigation = Investigation(time_budget, progress)

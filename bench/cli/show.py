@@ -30,6 +30,7 @@ from .common_options import runs_dir
 from .help import Command
 from .run_argument import choose_result, choose_run
 from .terminal import show
+lazy from .missing_trace import add_trace
 
 
 @click.command(
@@ -86,8 +87,6 @@ def _add_missing_trace(directory: Path) -> None:
     # Only a simulated run has an event log.
     if record is None or not record.event_log or exit_code_for(record.grade) == INVALID or (directory / TRACE).exists():
         return
-    from .missing_trace import add_trace  # It loads the simulator.
-
     try:
         add_trace(directory, record)
     except SplitbrainError as error:

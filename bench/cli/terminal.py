@@ -7,7 +7,11 @@ import threading
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
-from typing import TYPE_CHECKING
+lazy from shutil import get_terminal_size
+
+lazy from rich.console import Console
+lazy from rich.live import Live
+lazy from rich.text import Text
 
 from splitbrain.reports.formatting.text import printable
 from splitbrain.reports.terminal.line import STYLES, Line, paint
@@ -15,11 +19,7 @@ from splitbrain.reports.terminal.line import STYLES, Line, paint
 from ..definition.paths import display_path as display_path
 from .output import echo
 from .verbosity import verbosity
-
-if TYPE_CHECKING:
-    from rich.live import Live
-
-    from ..runner.progress import Progress
+lazy from ..runner.progress import Progress
 
 LIVE_INTERVAL_SECONDS = 0.1
 """Seconds between two updates of the progress on a terminal."""
@@ -40,8 +40,6 @@ class Status:
         self._quiet = verbosity() == "quiet"
         self._live: Live | None = None
         if (sys.stderr is not None and sys.stderr.isatty()) or any(map(os.environ.get, COLOURS)):
-            from rich.console import Console
-
             self._console = Console(stderr=True)
 
     @property
@@ -55,9 +53,6 @@ class Status:
         if not self.is_live:
             echo(printable(text), err=True)
             return
-        from rich.live import Live
-        from rich.text import Text
-
         if self._live is None:
             self._live = Live(console=self._console, auto_refresh=False, transient=True)
             self._live.start()
@@ -100,7 +95,7 @@ class Reporter:
         self._thread = threading.Thread(target=self._update_periodically, daemon=True)
         self._thread.start()
 
-    def __call__(self, progress: "Progress") -> None:
+    def __call__(self, progress: Progress) -> None:
         """Record the progress for the next update.
 
         `progress.waits` is a free-form detail, such as the server that the startup is waiting for.
@@ -172,8 +167,6 @@ def show(lines: Sequence[Line]) -> None:
     if _is_usual_terminal():
         echo("\n".join(_coloured(part) for line in safe for part in wrap_line(line)))
         return
-    from rich.console import Console  # This import takes as long as a small check.
-
     console = Console(highlight=False, soft_wrap=True)
     wrapped = [part for line in safe for part in wrap_line(line)] if console.is_terminal else safe
     console.print(paint(wrapped), soft_wrap=True)
@@ -208,6 +201,4 @@ def table_width() -> int:
 
 def width() -> int:
     """Return the terminal width, clamped to a readable 40 to 120 columns."""
-    from shutil import get_terminal_size  # shutil is slow to import, because it loads the compression modules.
-
     return max(40, min(get_terminal_size().columns, 120))

@@ -1,11 +1,10 @@
 """The `-v` and `-q` options."""
 
 from collections.abc import Callable
-from typing import Any, Final, Literal, TypeVar
+from typing import Any, Final, Literal
 
 import click
 
-F = TypeVar("F", bound=Callable[..., Any])
 Verbosity = Literal["quiet", "normal", "verbose"]
 
 _KEY: Final = "splitbrain.verbosity"
@@ -18,7 +17,7 @@ def verbosity() -> Verbosity:
     return chosen
 
 
-def verbosity_options(command: F) -> F:
+def verbosity_options[F: Callable[..., Any]](command: F) -> F:
     """Add `-v` and `-q` to a command. A command-line flag overrides the environment and the defaults."""
     quiet = click.option(
         "-q", "--quiet", is_flag=True, expose_value=False, callback=_choose, help="Print only the verdict, in one line."

@@ -13,7 +13,7 @@ import math
 import random
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Final, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Final, Protocol
 
 from splitbrain.histories.event import Completion, Invocation
 from splitbrain.histories.operation import Value
@@ -81,7 +81,7 @@ class Done:
 
 
 DONE: Final = Done()
-Step: TypeAlias = Request | Wait | Done
+type Step = Request | Wait | Done
 
 
 @dataclass(slots=True, unsafe_hash=True)  # Each call gets its own, and a frozen one takes three times as long to make.
@@ -94,7 +94,7 @@ class Context:
     stable_since: int = 0
     """When a fault last began or ended."""
 
-    def only(self, threads: Iterable[int]) -> "Context":
+    def only(self, threads: Iterable[int]) -> Context:
         """Return this context restricted to `threads`."""
         allowed = frozenset(threads)
         return Context(

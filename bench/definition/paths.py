@@ -3,16 +3,14 @@
 import os
 import sys
 from importlib.util import find_spec
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from pathlib import Path
+lazy import shlex
+lazy from pathlib import Path
 
 _STAGED_RELATIVE = f".staged-relative{os.sep}"
 _STAGED_ABSOLUTE = ".staged-absolute"
 
 
-def staged_path(staging: "Path", destination: str) -> str:
+def staged_path(staging: Path, destination: str) -> str:
     """Where to write a run that will be moved to `destination` on another machine. It is shown as the destination.
 
     A campaign's remote worker writes `runs/x` to `STAGING/.staged-relative/runs/x`. `display_path` removes everything
@@ -21,7 +19,7 @@ def staged_path(staging: "Path", destination: str) -> str:
     return os.path.join(staging, (_STAGED_ABSOLUTE if os.path.isabs(destination) else _STAGED_RELATIVE) + destination)
 
 
-def display_path(path: "Path") -> str:
+def display_path(path: Path) -> str:
     """Format a path with forward slashes, which need no quoting, and relative to the working directory if inside it."""
     for marker in (_STAGED_RELATIVE, _STAGED_ABSOLUTE):
         if destination := os.fspath(path).partition(marker)[2]:
@@ -46,8 +44,6 @@ def rebase_command(folder: str, command: str) -> str:
     """Apply `rebase_path` to a program path, or to each word of a command such as `python3 node.py --config=n.toml`."""
     if (program := rebase_path(folder, command)) != command:
         return program
-    import shlex  # Imported lazily to keep `check` fast.
-
     try:
         words = shlex.split(command)
     except ValueError:

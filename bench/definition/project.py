@@ -4,6 +4,7 @@ import os
 from collections.abc import Mapping
 from functools import lru_cache
 from typing import Any, Final
+lazy import tomllib
 
 from splitbrain.errors import UsageError
 
@@ -79,8 +80,6 @@ def changes_tests() -> bool:
 
 @lru_cache(maxsize=1)
 def _table(path: str, content: bytes) -> Mapping[str, Any]:
-    import tomllib  # Imported lazily to keep `check` fast.
-
     try:
         table = tomllib.loads(content.decode("utf-8-sig")).get("tool", {}).get("splitbrain", {})
     except (UnicodeDecodeError, tomllib.TOMLDecodeError) as error:

@@ -18,7 +18,6 @@ from pathlib import Path
 from typing import Final
 
 from splitbrain.errors import UsageError
-from splitbrain.support.loading import resolve
 from splitbrain.support.module_path import STANDARD_MODULES
 from splitbrain.systems.running.names import is_cluster, is_url
 
@@ -28,6 +27,7 @@ from .python_files import locate
 from .secret_files import is_likely_secret
 from .source_references import Mentions, mentions_in
 from .test import Test
+lazy from ..applications.declare import hashes_of
 
 SCRIPTS: Final = frozenset((".py", ".js", ".mjs", ".ts", ".rb", ".lua", ".pl", ".sh", ".jar"))
 """A file named in a string counts as code if it is executable or has one of these suffixes."""
@@ -79,7 +79,7 @@ def hashes(test: Test) -> dict[str, str]:
             digests_by_name.setdefault(file.name, []).append(digest)
     if is_simulated_compose_file(test.system, test.mode):
         with suppress(UsageError):
-            of_services = resolve("splitbrain.bench.applications.declare:hashes_of")(test.system, dict(test.options))
+            of_services = hashes_of(test.system, dict(test.options))
             digests_by_name |= {name: [digest] for name, digest in of_services.items()}
     # Files in different folders can have the same name, which then lists all their hashes.
     return {name: " ".join(sorted(digests)) for name, digests in sorted(digests_by_name.items())}

@@ -3,7 +3,6 @@
 import random
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING
 
 from splitbrain.checkers.checker import Checker, model_in
 from splitbrain.checkers.models.model import Model
@@ -11,16 +10,14 @@ from splitbrain.errors import ContractError
 from splitbrain.histories.argument_errors import argument_error
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Operation, Value
-from splitbrain.support.loading import resolve
 from splitbrain.support.tracebacks import is_programming_error, line_of
 from splitbrain.support.units import MILLISECOND, SECOND
 from splitbrain.systems.database import READS
 from splitbrain.systems.random_streams import stream
 
 from .generators import Generator, Request
-
-if TYPE_CHECKING:
-    from .test import Test
+lazy from .catalogue import is_users
+lazy from .test import Test
 
 
 @dataclass(frozen=True)
@@ -60,7 +57,7 @@ class Workload:
 
     name: str
     summary: str
-    calls: "Callable[[Test, random.Random], Calls]"
+    calls: Callable[[Test, random.Random], Calls]
     checkers: tuple[Checker, ...]
     interval: int = 30 * MILLISECOND
     weaker: Mapping[str, tuple[Checker, ...]] = field(default_factory=dict)
@@ -69,12 +66,12 @@ class Workload:
     expires: bool = False
     """Whether skipping time may legitimately change data or responses, for example through retention."""
     # The last two fields are for applications: compose files whose operations are the user's test programs.
-    measure_suite: "Callable[[Test], Test | None] | None" = None
+    measure_suite: Callable[[Test], Test | None] | None = None
     """If the test is one long operation, returns a test that runs only that operation, without faults."""
     sudden_ends: float = 0
     """The fraction of an application's runs that may go from the faults straight to the checks."""
 
-    def of(self, test: "Test", promised: str = "") -> "Workload":
+    def of(self, test: Test, promised: str = "") -> Workload:
         """The workload with the checkers for the test's option `consistency`, or else for the promised level."""
         level = dict(test.options).get("consistency", promised)
         return replace(self, checkers=self.weaker.get(level, self.checkers))
@@ -90,14 +87,12 @@ class Workload:
     def __repr__(self) -> str:
         return f"<Workload: {self.name}, {self.summary}>"
 
-    def calls_of(self, test: "Test") -> Calls:
+    def calls_of(self, test: Test) -> Calls:
         """The requests of a run. Raises ContractError for a mistake in the user's `calls`."""
         subject = f"the `calls` of workload {test.workload}"
         try:
             calls = self.calls(test, stream(test.seed, "workload", "calls"))
         except Exception as error:
-            # Loaded by name, because the catalogue imports this module.
-            is_users = resolve("splitbrain.bench.definition.catalogue:is_users")
             if not is_users(test.workload) or not is_programming_error(error):
                 raise
             raise ContractError(f"{subject} raised {type(error).__name__}: {error} ({line_of(error)})") from error
@@ -117,11 +112,11 @@ class Workload:
             return all(_is_read(model, op) for model in models)
         return any(type(checker).__module__.startswith("splitbrain.") for checker in self.checkers)
 
-    def pace(self, test: "Test") -> int:
+    def pace(self, test: Test) -> int:
         """The mean time between two invocations of the fault phase of a test (nanoseconds)."""
         return self.interval if test.rate is None else max(1, SECOND // test.rate)
 
-    def lasts(self, test: "Test") -> int:
+    def lasts(self, test: Test) -> int:
         """How long the fault phase of a test is expected to be (nanoseconds)."""
         # The user passed `operations` but no `time`, so the default time limit does not apply.
         if test.is_counted:
@@ -140,6 +135,6 @@ def _is_read(model: Model, op: Invocation) -> bool:
         return False
 
 
-def key_names(test: "Test") -> tuple[str, ...]:
+def key_names(test: Test) -> tuple[str, ...]:
     """The keys of a test: x, y, z, then k3, k4, …"""
     return tuple("xyz"[index] if index < 3 else f"k{index}" for index in range(test.keys))

@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping
 from random import Random
-from typing import Final, TypeVar
+from typing import Final
 
 from splitbrain.nemesis.partitions import SHAPES
 from splitbrain.systems.random_streams import stream
@@ -17,8 +17,6 @@ from ..runner.requests.scenario import plain_writes
 from ..runtimes.registry import runtime_kind_for
 from .steps import Step, Walk
 from .themes import OVERWRITING_WALKS, STEPS_PER_STYLE, THEMES_OF_SEED, Theme
-
-Choice = TypeVar("Choice")
 
 RESTART_FAULTS: Final = ("kill", "disk.reorder", "disk.torn")
 MIN_WEIGHT_FACTOR: Final = 0.2
@@ -66,7 +64,7 @@ def walks_of(test: Test) -> Iterator[Walk]:
 def steps_of_style(theme: Theme, group: str, families: Collection[str], random: Random) -> Iterator[Step]:
     """Yield a few steps from one draw of the theme's probabilities."""
 
-    def choices(weights: Mapping[Choice, int]) -> Iterator[Choice]:
+    def choices[Choice](weights: Mapping[Choice, int]) -> Iterator[Choice]:
         scaled = [weight * random.uniform(MIN_WEIGHT_FACTOR, 1) for weight in weights.values()]
         return iter(random.choices(list(weights), scaled, k=STEPS_PER_STYLE))
 

@@ -5,7 +5,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from itertools import zip_longest
 from pathlib import Path, PurePosixPath
-from typing import Final, TypeVar
+from typing import Final
 
 from splitbrain.errors import SplitbrainError
 from splitbrain.histories.operation import Operation
@@ -16,8 +16,6 @@ from splitbrain.support.units import SECOND
 from ..runtimes.arch.host import can_trap_cycle_counter
 from ..runtimes.tracer.call_log import Call, CallLog
 from ..storage.file_names import CALLS, HISTORY
-
-T = TypeVar("T")
 
 MAX_LISTED_FILES: Final = 3
 """The number of changed files that are named."""
@@ -35,7 +33,7 @@ class RunObservation:
     calls: bytes = b""
 
     @classmethod
-    def stored(cls, directory: Path) -> "RunObservation":
+    def stored(cls, directory: Path) -> RunObservation:
         """Load from a run directory, skipping unreadable files."""
         operations: Sequence[Operation] = ()
         calls = b""
@@ -68,7 +66,7 @@ def divergence(first: RunObservation, second: RunObservation, changes: Sequence[
     return [printable(sentence) for sentence in sentences if sentence]
 
 
-def _first_difference(first: Iterable[T], second: Iterable[T]) -> tuple[T | None, T | None] | None:
+def _first_difference[T](first: Iterable[T], second: Iterable[T]) -> tuple[T | None, T | None] | None:
     return next(((old, new) for old, new in zip_longest(first, second) if old != new), None)
 
 

@@ -17,7 +17,7 @@ from ..runtimes.registry import runtime_kind_for
 from .rerun import replay_with_steps
 
 
-def happens_before(test: Test, plan: Plan, record: RunRecord) -> "nx.DiGraph[int]":
+def happens_before(test: Test, plan: Plan, record: RunRecord) -> nx.DiGraph[int]:
     """Repeat a run with every step recorded, and return the graph that `RunResult.happens_before` describes."""
     # Steps can be recorded only for Python nodes in this process.
     if runtime_kind_for(test).inspect is None:
@@ -38,7 +38,7 @@ def happens_before(test: Test, plan: Plan, record: RunRecord) -> "nx.DiGraph[int
     return _graph(runtime.observed.steps)
 
 
-def _graph(steps: Iterable[Step]) -> "nx.DiGraph[int]":
+def _graph(steps: Iterable[Step]) -> nx.DiGraph[int]:
     """Link each step to the previous step of its node, and each delivery to the step that sent the message."""
     graph: nx.DiGraph[int] = nx.DiGraph()
     latest: dict[str, int] = {}

@@ -16,7 +16,7 @@ from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, closing, suppress
 from dataclasses import dataclass, replace
 from math import inf
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from msgspec import structs
 
@@ -35,9 +35,7 @@ from ..runtimes.kind import RuntimeConfig
 from ..runtimes.nested_loop import own_loop
 from ..runtimes.runtime import InspectedRuntime, RuntimeRecord
 from .divergence import RunObservation, divergence
-
-if TYPE_CHECKING:
-    from ..runtimes.tracer.lines.recorder import LineRecording
+lazy from ..runtimes.tracer.lines.recorder import LineRecording
 
 ENVIRONMENT_ADVICE: Final = (
     "The rerun's clients had extra environment variables, as in another shell. "
@@ -94,7 +92,7 @@ def rerun_differences(prepared: PreparedRun, finished: FinishedRun) -> list[str]
 
 
 def replay_programs(
-    prepared: PreparedRun, lines: "LineRecording | None" = None, pads_environment: bool = False
+    prepared: PreparedRun, lines: LineRecording | None = None, pads_environment: bool = False
 ) -> tuple[RuntimeRecord, Sequence[Event]]:
     """Replay a run of external programs, optionally recording their source lines."""
     test = prepared.test

@@ -46,7 +46,7 @@ class GoProject:
     root: Path
 
     @classmethod
-    def find(cls, project: Path, lab_packages: Sequence[str]) -> "GoProject | None":
+    def find(cls, project: Path, lab_packages: Sequence[str]) -> GoProject | None:
         """Choose the folder with the most written labs. Raises UsageError if several are equally likely."""
         packages = {file.parent for file in find_files(project, "*.go") if file.parent.name in lab_packages}
         roots = [package.parent for package in packages]

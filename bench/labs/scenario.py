@@ -34,8 +34,8 @@ class _CaseFailedError(Exception):
 
 
 def run_script(
-    script: Callable[["Scenario"], None],
-    rules: Callable[["Scenario"], Callable[[], None]] | None,
+    script: Callable[[Scenario], None],
+    rules: Callable[[Scenario], Callable[[], None]] | None,
     runner: Runner,
     runtime: Runtime,
     test: Test,
@@ -312,7 +312,9 @@ class Scenario:
         return self.world.sent([str(op.node)], self.servers), self.world.sent(self.servers, [str(op.node)])
 
     def _fail_on_timeout(self, op: Invocation, within: float) -> NoReturn:
-        requests, replies = map(int.__sub__, self._message_counts(op), self._counts_at_invocation[op.operation])
+        requests, replies = map(
+            int.__sub__, self._message_counts(op), self._counts_at_invocation[op.operation], strict=False
+        )
         roles = ", ".join(f"{name} {role}" for name, role in self.world.roles().items() if role not in ("", "follower"))
         faults = ", ".join(
             f"{effect.family} {effect.detail}" for effect in self.world.effects if effect.stopped is None

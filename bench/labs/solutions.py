@@ -26,6 +26,7 @@ from .catalogue import Lab
 from .lab import LABS, Constructor, Part
 from .sources import Importer, node_class, read_sources
 from .trusted import TrustedNodeFactory, print_to_log
+lazy from .sandbox.proxies import Proxy, Sandbox  # which Windows cannot import
 
 
 def system_name(lab: Lab, part: Part, folder: Path, mode: str = "") -> str:
@@ -81,8 +82,6 @@ def _deploy(part: Part, count: int, sources: Mapping[str, bytes], mode: str) -> 
     elif os.name != "posix":
         raise UsageError("the sandbox needs Linux or macOS: on Windows use `lab check --trusted`, or WSL")
     else:
-        from .sandbox.proxies import Proxy, Sandbox  # which Windows cannot import
-
         sandbox = Sandbox(sources)
 
     def maker(constructor: Constructor, *, client: bool) -> Callable[[], Any]:

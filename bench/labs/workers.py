@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import BrokenExecutor, Future, ProcessPoolExecutor
 from contextlib import contextmanager
 from multiprocessing import active_children, get_context
-from typing import Any, Final, Self, TypeVar
+from typing import Any, Final, Self
 
 from splitbrain.errors import BenchError
 from splitbrain.support.interrupts import blocked
@@ -15,7 +15,6 @@ from splitbrain.support.module_path import child_variables
 
 from ..runtimes.processes.workspace import die_with
 
-T = TypeVar("T")
 HASH_SEED_VARIABLE: Final = "PYTHONHASHSEED"
 
 
@@ -47,7 +46,7 @@ class Workers:
         if isinstance(error, BrokenExecutor):
             raise BenchError("a worker process was killed: use fewer --jobs if memory is short") from None
 
-    def submit(self, tasks: Sequence[Callable[[], T]]) -> list[Callable[[], T]]:
+    def submit[T](self, tasks: Sequence[Callable[[], T]]) -> list[Callable[[], T]]:
         """Begin the tasks in order. Returns a function for each, which waits for its result."""
         if self._pool is None:
             return list(tasks)

@@ -143,7 +143,7 @@ class Resources(NamedTuple):
     kills: int
     messages: frozenset[int]
 
-    def covers(self, other: "Resources") -> bool:
+    def covers(self, other: Resources) -> bool:
         return self.timers >= other.timers and self.kills >= other.kills and self.messages >= other.messages
 
 

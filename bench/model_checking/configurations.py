@@ -32,7 +32,7 @@ class Configurations:
         self.open: dict[int, Operation] = {}
         self.objects: dict[Hashable, dict[Hashable, Configuration]] = {}
 
-    def copy(self) -> "Configurations":
+    def copy(self) -> Configurations:
         """A copy that can be changed without changing this one."""
         other = Configurations()
         other.open, other.objects = dict(self.open), dict(self.objects)

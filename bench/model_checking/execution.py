@@ -79,7 +79,7 @@ class Execution:
         problem = self.problem
         return problem.may_kill({server: problem.excerpt(self.hosts[server].node) for server in problem.servers}, name)
 
-    def replay(self, steps: Iterable[tuple[int, Step]], *, punctual: bool) -> "Execution":
+    def replay(self, steps: Iterable[tuple[int, Step]], *, punctual: bool) -> Execution:
         """Take the numbered steps of another execution, up to a failure. Steps that are not possible are left out.
 
         If `punctual`, the clocks advance to the deadline of each timer that fires.

@@ -41,7 +41,7 @@ class Bounds:
     duplicates: int | None = 0
     waits: int = 0
 
-    def includes(self, other: "Bounds") -> bool:
+    def includes(self, other: Bounds) -> bool:
         """Whether every trace within the other bounds is within these."""
         pairs = zip(vars(self).values(), vars(other).values(), strict=True)
         return all(mine is None or (theirs is not None and theirs <= mine) for mine, theirs in pairs)

@@ -31,6 +31,7 @@ from .run_analysis import KEEPS_FAILURE, RunAnalysis
 from .run_result import RunResult
 from .run_settings import Recording, RunSettings, resolve_test, validate_arguments
 from .run_writer import RunWriter, with_inputs, write_finished
+lazy from ..checking.runs.responses.review import review_responses
 
 __all__ = ["KEEPS_FAILURE", "Progress", "Recording", "RunResult", "run", "save_with_rerun", "store"]
 
@@ -192,8 +193,6 @@ def _execute(test: Test, prepared: PreparedRun, settings: RunSettings, writer: R
     budget = budget_of(settings.budget)
     if not finished.summary.exchanges:  # the raw requests and responses of a `store()`
         return executed
-    from ..checking.runs.responses.review import review_responses  # Only declared stores need it.
-
     return replace_data(
         executed, finished=review_responses(finished, prepared.test, prepared.workload.checkers, budget)
     )

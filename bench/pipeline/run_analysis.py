@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace as replace_data
 from functools import cached_property, partial
 from time import monotonic
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import msgspec
 
@@ -27,6 +27,7 @@ from splitbrain.support.debugger import breakpoints_disabled
 from splitbrain.support.interrupts import INTERRUPTS
 from splitbrain.systems.stores.exchange import rejected_operations
 from splitbrain.systems.traits import has_compound_operations
+lazy from splitbrain.reports.trace.from_programs import Explained
 
 from ..checking.grades import CHECK_INTERRUPTED
 from ..checking.guarded_checker import GuardedChecker
@@ -47,11 +48,12 @@ from .execution import ExecutedRun
 from .run_result import RunResult, summarize_history
 from .run_settings import Annotations, Recording, RunSettings
 from .run_writer import RunWriter
-
-if TYPE_CHECKING:
-    from splitbrain.reports.trace.from_programs import Explained
-
-    from ..diagnosis.failed_run import FailedRun
+lazy from ..checking.runs.lost_writes import reclassify_as, reclassify_by_final_reads, reclassify_for_single_server
+lazy from ..diagnosis.failed_run import FailedRun
+lazy from ..diagnosis.maelstrom_trace import trace_of_maelstrom
+lazy from ..diagnosis.source_lines import with_source_lines  # Its libraries exist only where the tracer does.
+lazy from ..diagnosis.trace_rerun import TraceRerun
+lazy from .replay_check import needs_rerun, verified_guarantee
 
 KEEPS_FAILURE: Final = "Ctrl-C keeps the failure"
 
@@ -152,8 +154,6 @@ class RunAnalysis:
         """Refine the anomaly names from the number of servers, the final reads and the original run."""
         if not any(verdict.evidence for verdict in checked.verdicts):
             return checked
-        from ..checking.runs.lost_writes import reclassify_as, reclassify_by_final_reads, reclassify_for_single_server
-
         prepared = self._prepared
         finished = self._finished
         live_checker = self._executed.live_checker
@@ -182,8 +182,6 @@ class RunAnalysis:
 
     def _trace_python(self) -> tuple[TraceSummary | None, Sequence[Step]]:
         """Rerun a failure of simulated Python code. Return its key events and the observed steps."""
-        from ..diagnosis.trace_rerun import TraceRerun  # Only failures need it.
-
         servers = servers_of(self._prepared.deployment)
         failed = CheckedRun(self.result.record, self._finished.history, self._checked.verdicts, servers)
         rerun = TraceRerun(self._prepared, failed, self._remaining_seconds, self.result.events)
@@ -200,9 +198,7 @@ class RunAnalysis:
         return summarize_trace(self._trace), rerun.steps
 
     @cached_property
-    def _failed_run(self) -> "FailedRun":
-        from ..diagnosis.failed_run import FailedRun  # Only failures need it.
-
+    def _failed_run(self) -> FailedRun:
         return FailedRun(
             finished=self._finished,
             record=self.result.record,
@@ -214,24 +210,19 @@ class RunAnalysis:
 
     def _trace_programs(self) -> tuple[TraceSummary | None, ServerRecord | None]:
         """Trace a failure of nodes whose state cannot be inspected. Return its key events and the server record."""
-        from ..diagnosis.maelstrom_trace import trace_of_maelstrom  # Only failures need it.
-
         self._trace = trace_of_maelstrom(self._failed_run)
         if self._trace is not None:
             return summarize_trace(self._trace), self._finished.runtime.servers
         return self._use_trace(self._failed_run.build_trace())
 
-    def _use_trace(self, explained: "Explained") -> tuple[TraceSummary | None, ServerRecord | None]:
+    def _use_trace(self, explained: Explained) -> tuple[TraceSummary | None, ServerRecord | None]:
         self._trace, servers = explained.trace, self._finished.runtime.servers
         return explained.summary, servers and msgspec.structs.replace(servers, excerpt=explained.excerpt)
 
-    def _with_source_lines(self, cpu_seconds: float) -> "tuple[Explained | None, bool]":
+    def _with_source_lines(self, cpu_seconds: float) -> tuple[Explained | None, bool]:
         """The replay that records source lines also serves as the determinism check, if it is identical."""
         if not self._settings.diagnose or self._trace is None or not self._finished.runtime.trace.server_files():
             return None, False
-        from ..diagnosis.source_lines import with_source_lines  # Its libraries exist only where the tracer does.
-        from .replay_check import needs_rerun
-
         announce = partial(self._on_progress, Progress("rerunning to record source lines", 0, 0, KEEPS_FAILURE))
         # The time that a separate check would take.
         free_seconds = cpu_seconds if needs_rerun(self._finished, self._recording) else 0.0
@@ -239,8 +230,6 @@ class RunAnalysis:
 
     def _check_determinism(self, *, is_verified: bool) -> None:
         """Record how exactly a failure of external programs replays, and how a rerun differed."""
-        from .replay_check import needs_rerun, verified_guarantee  # Only failures need it.
-
         record = self.result.record
         if not self._settings.diagnose and needs_rerun(self._finished, self._recording):
             return

@@ -1,12 +1,13 @@
 """The result of a run, as the Python API returns it."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import msgspec
+lazy import networkx as nx
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.verdict import Validity, Verdict
@@ -20,16 +21,18 @@ from splitbrain.reports.model.failure import failed_checks
 from splitbrain.reports.model.record import Grade, RunRecord
 from splitbrain.reports.model.trace_summary import TraceSummary
 from splitbrain.reports.trace.summarize import summarize_trace
-from splitbrain.support.loading import resolve
+lazy from splitbrain.reports.html.notebook import run_html
+lazy from splitbrain.reports.terminal.plain import run_lines
+lazy from splitbrain.reports.trace.from_history import summary_of_history
 
 from ..definition.test import Test
 from ..exit_codes import exit_code_for
 from ..runner.preparation import prepare
 from ..storage.run_directory import REPORT, run_path
 from .execution import Timing
-
-if TYPE_CHECKING:
-    import networkx as nx
+lazy from ..diagnosis.happens_before import happens_before
+lazy from ..diagnosis.trace_rerun import TraceRerun
+lazy from .run import save_with_rerun
 
 REPORT_FOLDER: Final = "python"
 """The folder in `runs/` where `RunResult.report` saves a run that has no directory."""
@@ -87,8 +90,6 @@ class RunResult:
 
     def _repr_html_(self) -> str:
         """Render the result in a notebook."""
-        from splitbrain.reports.html.notebook import run_html  # seldom needed
-
         return run_html(self._record_with_key_events, self.verdicts, self.history)
 
     @property
@@ -103,9 +104,7 @@ class RunResult:
 
     def explain(self) -> str:
         """Describe the verdict and, for a failure, its counterexample and key events."""
-        lines = resolve("splitbrain.reports.terminal.plain:run_lines")(
-            self._record_with_key_events, self.verdicts, self.history
-        )
+        lines = run_lines(self._record_with_key_events, self.verdicts, self.history)
         return "\n".join(lines)
 
     @cached_property
@@ -114,9 +113,7 @@ class RunResult:
 
         Raises RunDirectoryError if it cannot be written.
         """
-        # Loaded by name, because run.py imports this module.
-        save: Callable[[RunResult, Path], RunResult] = resolve("splitbrain.bench.pipeline.run:save_with_rerun")
-        saved = self if self.directory else save(self, run_path(Path("runs"), REPORT_FOLDER, self.test))
+        saved = self if self.directory else save_with_rerun(self, run_path(Path("runs"), REPORT_FOLDER, self.test))
         if saved.directory is None or not (saved.directory / REPORT).is_file():
             raise RunDirectoryError("; ".join(saved.unwritten) or f"{saved.directory}: there is no {REPORT}")
         return saved.directory / REPORT
@@ -130,8 +127,6 @@ class RunResult:
         key_events = None
         failed = CheckedRun(self.record, self.history, self.verdicts)
         if prepared.kind.inspect is not None:  # The nodes are Python objects in the simulator.
-            from ..diagnosis.trace_rerun import TraceRerun  # Only failures need it.
-
             trace = TraceRerun(prepared, failed, Budget().seconds, self.events).trace()
             key_events = summarize_trace(trace)
         return msgspec.structs.replace(self.record, story=key_events or summarize_history(failed))
@@ -145,7 +140,7 @@ class RunResult:
         """The names of the failed checks: checkers, invariants, `liveness` or `crash`. Empty if none failed."""
         return failed_checks(self.record, (each.checker for each in self.verdicts if each.validity is Validity.INVALID))
 
-    def happens_before(self) -> "nx.DiGraph[int]":
+    def happens_before(self) -> nx.DiGraph[int]:
         """Return the happens-before graph of a simulated run of Python code (Lamport 1978).
 
         Events are numbered in order and have a `node`, `time`, `kind` and `subject`, such as the message. `invoke` and
@@ -154,13 +149,9 @@ class RunResult:
 
         This reruns the test. Raises UsageError if the run was not simulated, and ContractError if the rerun differs.
         """
-        from ..diagnosis.happens_before import happens_before  # networkx is slow to load
-
         return happens_before(self.test, self.plan, self.record)
 
 
 def summarize_history(failed: CheckedRun) -> TraceSummary | None:
     """Derive a failure's key events without a trace."""
-    from splitbrain.reports.trace.from_history import summary_of_history  # Only failures need it.
-
     return summary_of_history(failed)

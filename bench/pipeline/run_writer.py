@@ -27,6 +27,9 @@ from splitbrain.reports.model.record import RunRecord
 from splitbrain.reports.model.server_record import ServerRecord
 from splitbrain.reports.trace.storage import TRACE, trace_bytes
 from splitbrain.support.interrupts import INTERRUPTS
+lazy from splitbrain.checkers.consistency.grading import as_data
+lazy from splitbrain.reports.html.run_page import render
+lazy from splitbrain.reports.html.viewer.redaction import without_solution
 
 from ..checking.runs.finished_run import FinishedRun
 from ..checking.stages import Verdicts
@@ -37,6 +40,7 @@ from ..exit_codes import VALID, exit_code_for
 from ..runner.replay_command import replay_command
 from ..storage.file_names import CALLS, COMPRESSED_EVENTS, COST, EVENTS, FAULTS, SERVERS
 from ..storage.run_directory import HISTORY, REPORT, RESULTS, Cost, Results, RunDirectory, StoredTest, read_record
+lazy from ..definition.input_files import input_hashes
 
 FORMAT: Final = 2
 """The format of `results.json`."""
@@ -58,8 +62,6 @@ def results_of(record: RunRecord, history: History, verdicts: Sequence[Verdict])
 
 def with_inputs(stored_test: StoredTest, files_read: Sequence[str]) -> StoredTest:
     """Add the project files that the run has read to its `test.json`."""
-    from ..definition.input_files import input_hashes  # A run that is not saved does not need it.
-
     inputs = input_hashes(stored_test.test, files_read)
     return replace(stored_test, provenance=replace(stored_test.provenance, inputs=inputs))
 
@@ -90,9 +92,6 @@ def write_finished(
 
 def report_of(test: Test, run: CheckedRun, checkers: Sequence[Checker], smallest: CheckedRun | None = None) -> str:
     """Render a run's HTML report. A lab solution is redacted, because students and teachers share reports."""
-    from splitbrain.reports.html.run_page import render  # Most runs of a series are not saved and need no Jinja.
-    from splitbrain.reports.html.viewer.redaction import without_solution
-
     to_shrink = "" if smallest or is_reduced(test) else run_id(test)
     redact = without_solution if is_solution(test.system) else None
     return render(
@@ -133,7 +132,7 @@ class RunWriter:
             None if requested_path is None or deferred else RunDirectory(requested_path, stored_test(), plan)
         )
 
-    def __enter__(self) -> "RunWriter":
+    def __enter__(self) -> RunWriter:
         return self
 
     def __exit__(
@@ -216,8 +215,6 @@ class RunWriter:
                 self.write(event)
         data: dict[str, object] = {"verdicts": checked.verdicts, "beyond": None}
         if checked.graded:  # "beyond" lists the weaker guarantees that the history still satisfies.
-            from splitbrain.checkers.consistency.grading import as_data  # Only an invalid history is graded.
-
             data["beyond"] = as_data(checked.graded)
         self._write(
             lambda run_dir: run_dir.write_json(RESULTS, asdict(results_of(record, history, checked.verdicts)) | data)

@@ -84,7 +84,7 @@ class SlowRunWatcher:
         self._stopped = threading.Event()
         self._thread: threading.Thread | None = None
 
-    def __enter__(self) -> "SlowRunWatcher":
+    def __enter__(self) -> SlowRunWatcher:
         listener = _LISTENER.get()
         _LISTENER.set(None)  # Reruns are slower by design.
         if listener is not None and self._prepared.kind.is_deterministic:

@@ -132,7 +132,7 @@ def history_key(key: Snapshot | None) -> Value:
         return repr(source)
     if isinstance(value, tuple):
         parts = source if isinstance(source, tuple) else value
-        return tuple(map(history_key, map(Snapshot, parts, value)))
+        return tuple(map(history_key, map(Snapshot, parts, value, strict=False)))
     if isinstance(value, bool | float):
         return int(value) if value == int(value) else f"<float {value}>"
     return value

@@ -7,8 +7,7 @@ import threading
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import partial
-from types import FrameType
-from typing import Any, TypeAlias
+from typing import Any
 
 from msgspec import Struct
 
@@ -19,8 +18,8 @@ from .shaking import Shaker
 from .snapshots import GUARD, TARGET, Snapshot, Snapshots
 from .stacks import Tracebacks, coroutine_stack, is_loop_closing, thread_stack
 
-Future: TypeAlias = "asyncio.Future[Any] | concurrent.futures.Future[Any]"
-Caller: TypeAlias = "asyncio.Task[Any] | CallingThread"
+type Future = asyncio.Future[Any] | concurrent.futures.Future[Any]
+type Caller = asyncio.Task[Any] | CallingThread
 
 
 class CallingThread(Struct, frozen=True, eq=False):
@@ -39,7 +38,7 @@ class Call(Struct, frozen=True, eq=False):
     args: Sequence[Snapshot]
     kwargs: Mapping[str, Snapshot]
     time: int
-    acquire: "Call | None" = None
+    acquire: Call | None = None
     """For a call on a guard, the acquire whose arguments it shares."""
 
     @property
@@ -152,11 +151,11 @@ class CallLog:
         return self._finish(call, result)
 
     @contextmanager
-    def running(self, call: Call, block: FrameType | None = None) -> Iterator[None]:
-        """Shake the body of a call, and log its exception. `block` is the body's frame, if it may contain `await`."""
-        self._executors[call] = self.caller() if block else self._thread()
+    def running(self, call: Call, is_block: bool = False) -> Iterator[None]:
+        """Shake the body of a call, and log its exception. The body of a block may contain `await`."""
+        self._executors[call] = self.caller() if is_block else self._thread()
         try:
-            with self._shaker.during_call(call.name, block):
+            with self._shaker.during_call(call.name, is_block):
                 yield
         except BaseException as error:
             self._raised(call, error)

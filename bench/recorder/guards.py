@@ -3,13 +3,11 @@
 from collections.abc import Callable, Mapping
 from functools import partial
 from inspect import signature
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from .attributes import optional_attribute
 from .specification import standard_name
-
-if TYPE_CHECKING:
-    from .call_log import Call, CallLog
+lazy from .call_log import Call, CallLog
 
 
 def may_return_guard(target: object, names: Mapping[str, str], keyed: bool, method: str) -> bool:
@@ -38,7 +36,7 @@ def is_guard(result: object) -> bool:
 class Guard:
     """A proxy for a guard. The lock may be taken by `acquire` or by `__enter__`, so the operation spans both."""
 
-    def __init__(self, guard: Any, acquire: "Call", log: "CallLog") -> None:
+    def __init__(self, guard: Any, acquire: Call, log: CallLog) -> None:
         self.__guard = guard
         self.__acquire = acquire
         self.__log = log
@@ -67,14 +65,14 @@ class Guard:
         attribute = getattr(self.__guard, name)
         return partial(self.__release, attribute) if name == "release" else attribute
 
-    def __entering(self) -> "Call":
+    def __entering(self) -> Call:
         if self.__was_entered:
             return self.__log.start_implied(self.__acquire.name, self.__acquire)
         self.__was_entered, self.__unreleased = True, []
         self.__log.reopen(self.__acquire)
         return self.__acquire
 
-    def __entered(self, call: "Call", value: object) -> object:
+    def __entered(self, call: Call, value: object) -> object:
         self.__log.returned(call, value)
         self.__unreleased.append(call)
         return self if value is self.__guard else value

@@ -2,7 +2,6 @@
 
 import operator
 import os
-import sys
 import warnings
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager, nullcontext
@@ -141,7 +140,7 @@ class Recorder:
         _ENCLOSING_BLOCKS.set((*enclosing, block))
         self.__open_blocks.add(block)
         try:
-            with log.running(call, sys._getframe(2)):  # the frame of the `with` statement
+            with log.running(call, is_block=True):
                 yield block
         finally:
             self.__open_blocks.remove(block)  # A task that was started inside the block may outlive it.

@@ -9,7 +9,6 @@ import threading
 from collections.abc import Hashable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from random import Random
-from types import FrameType
 from typing import Final
 
 from splitbrain.support.real_time import sleep
@@ -38,13 +37,13 @@ class Shaker:
         if self._has_other_threads():
             self._pause(self._visit(method))
 
-    def during_call(self, method: str, block: FrameType | None = None) -> AbstractContextManager[None]:
-        """Pause in the functions that this thread calls, and in the running frame `block`."""
-        may_await = block is not None and asyncio._get_running_loop() is not None
-        return self._shaking(method, block) if self._has_other_threads() and not may_await else nullcontext()
+    def during_call(self, method: str, is_block: bool = False) -> AbstractContextManager[None]:
+        """Pause in the functions that this thread calls. `is_block` says that the body is a `with` block."""
+        may_await = is_block and asyncio._get_running_loop() is not None
+        return self._shaking(method) if self._has_other_threads() and not may_await else nullcontext()
 
     @contextmanager
-    def _shaking(self, method: str, block: FrameType | None) -> Iterator[None]:
+    def _shaking(self, method: str) -> Iterator[None]:
         scale = _MEAN_PAUSES / max(_MEAN_PAUSES, self._call_weights.get(method, 0))
         call_weight, pauses = 0.0, 0
 
@@ -56,7 +55,7 @@ class Shaker:
                 pauses += self._pause(weight * scale)
 
         try:
-            with stepping(on_step, block):
+            with stepping(on_step):
                 yield
         finally:
             self._call_weights[method] = call_weight

@@ -23,7 +23,7 @@ class Snapshot(Struct, frozen=True):
 
     source: object
     value: Value
-    parts: "tuple[Snapshot, ...]" = ()
+    parts: tuple[Snapshot, ...] = ()
     """The elements of a sequence that holds objects, each of which may be stored by reference."""
 
 

@@ -2,7 +2,6 @@
 
 from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import TypeAlias
 
 
 @dataclass(frozen=True)
@@ -10,11 +9,11 @@ class Bracketed:
     """A call, tuple or list, split into its opening text, its items and its closing text."""
 
     opening: str
-    parts: "tuple[Code, ...]"
+    parts: tuple[Code, ...]
     closing: str
 
 
-Code: TypeAlias = str | Bracketed
+type Code = str | Bracketed
 
 
 def joined(code: Code) -> str:

@@ -9,7 +9,6 @@ change it: `clients.timeout` shortens it, and takes precedence over `patient-cli
 """
 
 from collections.abc import Callable, Sequence
-from typing import TypeVar
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -42,9 +41,6 @@ from .fault_phase import FaultPhase
 from .patient_clients import ExtendedTimeouts
 from .phase import Phase, PhaseName
 from .recovery.recovery import Recovery
-
-T = TypeVar("T")
-R = TypeVar("R")
 
 
 class OpenOperation(Struct, frozen=True):
@@ -197,7 +193,7 @@ class ClientPool:
             self.open[operation] = replace(pending, deadline=deadline + pending.op.pause)
         self._find_next_deadline()
 
-    def call_workload(self, method: Callable[[T], R], argument: T) -> R:
+    def call_workload[T, R](self, method: Callable[[T], R], argument: T) -> R:
         """Call the workload's code, which may be a user's, and report its exceptions as ContractError."""
         try:
             return method(argument)

@@ -50,7 +50,7 @@ from .startup.startup_wait import StartupRequests, StartupWait
 
 def build_fault_phase(
     test: Test, system: System, workload: Workload, calls: Calls, plan: Plan
-) -> "tuple[FaultPhase, Generator]":
+) -> tuple[FaultPhase, Generator]:
     """Build the fault phase, and the generator of the clients' requests during it."""
     outline = plan.outline
     pace = int(workload.pace(test) * outline.stretch)  # the mean time between requests, longer for a slow system

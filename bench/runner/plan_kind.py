@@ -5,7 +5,7 @@ The stored strategy names are "aimed" (crash-point injection), "walk" (quorum ch
 """
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from splitbrain.nemesis.fault import Effect
 from splitbrain.nemesis.injection.packet_count import PacketCount
@@ -18,9 +18,7 @@ from splitbrain.systems.system import System
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload
 from .controllers.stepped import SteppedController
-
-if TYPE_CHECKING:
-    from .prepared_run import PreparedRun
+lazy from .prepared_run import PreparedRun
 
 
 class Entry(NamedTuple):
@@ -55,7 +53,7 @@ class PlanKind:
     guards_keys = True
     """Whether keys are protected from writes after a fault, until every server was read (requests/key_guard.py)."""
 
-    def validate(self, prepared: "PreparedRun") -> None:
+    def validate(self, prepared: PreparedRun) -> None:
         """Raises UsageError if the plan does not fit the test."""
 
     def steering(self, test: Test, system: System, workload: Workload, calls: Calls, plan: Plan) -> Steering | None:

@@ -37,6 +37,8 @@ from ..runtimes.provenance import Provenance, commits_of
 from ..runtimes.registry import kind_of
 from .plan_kind import plan_kind
 from .prepared_run import PreparedRun, deploy
+lazy from ..definition.user_files import hashes, named_paths
+lazy from .suite_length import suite_length
 
 
 def prepare(
@@ -141,8 +143,6 @@ def selected_families(test: Test) -> set[str]:
 def provenance_of(test: Test) -> Provenance:
     """The code that a run of the test would depend on here and now. Raises as `resolve` does."""
     system, _, kind = _resolved(test)
-    from ..definition.user_files import hashes, named_paths  # Only saved runs need this module.
-
     of_runtime = kind.provenance(system, test)
     python_path = "" if catalogue.bundled(test.system) else os.environ.get("PYTHONPATH", "")
     paths = named_paths(test)
@@ -204,8 +204,6 @@ def _suite_length(test: Test, workload: Workload) -> int | None:
     alone = workload.measure_suite(test) if workload.measure_suite else None
     if alone is None:
         return None
-    from .suite_length import suite_length  # Only applications need it.
-
     return suite_length(alone, prepare)
 
 

@@ -41,7 +41,7 @@ class Progress(Struct, frozen=True):
     waits: str = ""
     extent: Extent | None = None
 
-    def within(self, step: str, hint: str = "") -> "Progress":
+    def within(self, step: str, hint: str = "") -> Progress:
         """Return this progress as part of a larger step, such as a rerun. `hint` is shown unless the run waits."""
         return replace(self, phase=step, waits=self.waits or hint)
 

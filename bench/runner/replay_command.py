@@ -30,6 +30,7 @@ from ..definition.test import OPTIONS, Test
 from ..runtimes.registry import runtime_kind_for
 from ..runtimes.runtime import RuntimeLog
 from .plan_kind import plan_kind
+lazy from ..definition.user_files import is_installed, module_file
 
 LEADING_OPTIONS: Final = ("bug", "workload", "faults", "mode", "seed")
 """The options that a reader looks for first in a command."""
@@ -77,8 +78,6 @@ def _importable(name: str) -> tuple[str, str]:
     """
     if ":" not in name or ".py:" in name:
         return name, ""
-    from ..definition.user_files import is_installed, module_file  # Bundled systems do without it.
-
     file = module_file(name)
     known = {os.path.realpath(folder) for folder in (".", *os.environ.get("PYTHONPATH", "").split(os.pathsep))}
     if file is None or is_installed(file.path) or os.path.realpath(file.folder) in known:

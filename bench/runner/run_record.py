@@ -39,6 +39,7 @@ from ..checking.stages import Verdicts
 from ..definition.test import Test
 from ..runtimes.registry import runtime_kind_for
 from .replay_command import command, parameter_rows, replay_guarantee
+lazy from ..checking.runs.responses.record import ambiguity_in_recovery, responses_in_counterexamples
 
 MAX_LISTED_READS = 4
 """Maximum number of reads that a warning names."""
@@ -103,7 +104,7 @@ def record_of(
         clients=test.clients,
         warnings=(*warnings, *_unconfirmed_reads(run.runtime.servers, checked)),
         beyond=tuple(with_client_names(line, names) for line in format_guarantees(checked.graded)),
-        crashes=tuple(map(_with_final_excuse, summary.crashes, observed)),
+        crashes=tuple(map(_with_final_excuse, summary.crashes, observed, strict=False)),
         waited=summary.waited,
         started_at=summary.started_at,
         warmed_at=summary.warmed_at,
@@ -243,8 +244,6 @@ def _with_final_excuse(crash: Crash, observed: Observed) -> Crash:
 
 def _with_responses(record: RunRecord, run: FinishedRun, checked: Verdicts) -> RunRecord:
     """Add the raw responses of a declared store: the ambiguous one that decides, or those of the counterexample."""
-    from ..checking.runs.responses.record import ambiguity_in_recovery, responses_in_counterexamples  # seldom needed
-
     for ambiguity in filter(None, (ambiguity_in_recovery(run), run.ambiguous_response)):
         if ambiguity.code == record.reason_code:
             return replace(record, doubts=(*record.doubts, "unclear-response"), responses=(ambiguity.exchange,))

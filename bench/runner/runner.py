@@ -69,6 +69,7 @@ from .recovery.recovery import Recovery
 from .recovery.spare_key import with_spare_key
 from .requests.read_only import reads_of
 from .startup.warm_up_error import warm_up_error
+lazy from .startup.warm_up_choice import warm_up
 
 AFTER_FINAL: Final = (PhaseName.WRITES, PhaseName.LAST_PROBES)
 """The phases that may change the state which the final requests have read."""
@@ -129,9 +130,6 @@ class Runner:
         self._exchanges: list[Exchange] = []  # the raw requests and responses of a `store()`
         self._warm_up = None
         if system.database is not None:
-            # This module loads the protocols of `store()`, which Python nodes do not need.
-            from .startup.warm_up_choice import warm_up
-
             self._warm_up = warm_up(test, system, workload, calls, self._recovery.promised, self._exchanges)
         if self._warm_up is not None:
             self._phases.insert(0, Phase(PhaseName.WARM_UP, self._warm_up, self._warm_up.deadline))

@@ -4,8 +4,6 @@ The runner is a state machine without I/O. `next(now)` returns actions, and `han
 A `Unit` is an injected fault with its targets, and `unit: int` is its id. A *thread* is a client's number.
 """
 
-from typing import TypeAlias
-
 from msgspec import Struct
 
 from splitbrain.histories.event import Invocation
@@ -69,7 +67,7 @@ class Heal(Struct, frozen=True):
     """End all faults, disarm all triggers, and restore all but crashed servers. The runtime reports `Healed`."""
 
 
-Action: TypeAlias = Invoke | Discard | Arm | Inject | TrackCrashPoints | CountPackets | Undo | Heal
+type Action = Invoke | Discard | Arm | Inject | TrackCrashPoints | CountPackets | Undo | Heal
 
 
 class Completed(Struct, frozen=True):
@@ -152,7 +150,7 @@ class InvariantBroken(Struct, frozen=True):
     reason: str = ""
 
 
-RuntimeEvent: TypeAlias = (
+type RuntimeEvent = (
     Completed
     | Injected
     | Undone

@@ -1,7 +1,7 @@
 """The base class of all runtimes, which dispatches the runner's actions (actions.py) to clients and the injector."""
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Generic, Protocol, TypeVar
+from typing import Protocol
 
 from splitbrain.histories.event import Invocation
 from splitbrain.nemesis.fault import Effect
@@ -14,11 +14,7 @@ from splitbrain.nemesis.injection.thread_suspender import ThreadSuspender
 from .actions import Action, Arm, CountPackets, Crashed, Discard, Heal, Inject, Invoke, TrackCrashPoints, Undo
 from .activity import Activity
 from .assertions.collector import Collector
-
-if TYPE_CHECKING:
-    from .crashes.watcher import LogWatcher
-
-AnyInjector = TypeVar("AnyInjector", bound=Injector)
+lazy from .crashes.watcher import LogWatcher
 
 
 class Client(Protocol):
@@ -29,7 +25,7 @@ class Client(Protocol):
         """Abandon the pending operation and reset the client."""
 
 
-class BaseRuntime(Generic[AnyInjector]):
+class BaseRuntime[AnyInjector: Injector]:
     """Executes the runner's actions. Subclasses start and monitor the nodes.
 
     A subclass sets `_injector`, and `_clients` with one client per runner thread. If its servers are programs, it also
@@ -40,7 +36,7 @@ class BaseRuntime(Generic[AnyInjector]):
     _injector: AnyInjector
     _clients: Sequence[Client]
     _assertions: Collector | None = None
-    _log_watcher: "LogWatcher | None" = None
+    _log_watcher: LogWatcher | None = None
 
     @property
     def has_broken_assertion(self) -> bool:

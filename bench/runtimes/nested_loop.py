@@ -3,6 +3,7 @@
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
+lazy import asyncio
 
 
 @contextmanager
@@ -11,8 +12,6 @@ def own_loop() -> Iterator[None]:
     if "asyncio" not in sys.modules:  # Then no loop runs, and a simulated run need not load it.
         yield
         return
-    import asyncio
-
     outer = asyncio._get_running_loop()
     if outer is None:
         yield

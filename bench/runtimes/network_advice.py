@@ -7,14 +7,14 @@ first one.
 import sys
 from collections.abc import Collection
 
+lazy from .processes.networks.network import enabling_step, missing  # They need Linux.
+lazy from .tracer.self_test import tracer_unavailable_reason
+
 
 def network_advice(networks: Collection[str], external: bool) -> str:
     """Return a clause such as "use --mode real --network proxies". `external` is False for Python nodes."""
     if not sys.platform.startswith("linux"):
         return f"on Linux, use --mode real --network {' or '.join(networks)}"
-    from .processes.networks.network import enabling_step, missing  # They need Linux.
-    from .tracer.self_test import tracer_unavailable_reason
-
     if working := [name for name in networks if not missing(name, external=external)]:
         return f"use --mode real --network {' or '.join(working)}"
     easiest = next(iter(networks))

@@ -63,7 +63,7 @@ class CoverageTable:
         """The risky moves and fault types that the next run must not use."""
         return {name for name, until in self.disabled_until.items() if self.runs < until}
 
-    def take_stall_points(self) -> "CoverageTable":
+    def take_stall_points(self) -> CoverageTable:
         """Remove the suspension points from this table, and return them as a new one."""
         points = [site for site in self.tried if kind_of(site) == STALL]
         return CoverageTable(Counter({site: self.tried.pop(site) for site in points}))

@@ -11,7 +11,6 @@ from dataclasses import replace as changed
 from math import inf
 from pathlib import Path
 from shutil import rmtree
-from types import MappingProxyType
 from typing import Final, NamedTuple
 
 from msgspec.structs import replace
@@ -53,7 +52,7 @@ class Witness(NamedTuple):
     name: str = ""
 
     @classmethod
-    def at_startup(cls, error: Exception, test: Test) -> "Witness":
+    def at_startup(cls, error: Exception, test: Test) -> Witness:
         lines = (
             truncate_text(abbreviated(line.strip()), MAX_QUOTED_CHARS)
             for line in str(error).splitlines()[:MAX_QUOTED_LINES]
@@ -70,7 +69,7 @@ class SearchRun(ABC):
 
     effort = SearchCost("aimed")
     """The caller sets the effort that the search has planned."""
-    knobs: Mapping[str, int] = MappingProxyType({})
+    knobs: Mapping[str, int] = frozendict()
     """The caller sets the knobs that the search has drawn. A strategy may draw others for its result."""
     wall_seconds = inf
     """The caller may limit the wall time of localization."""

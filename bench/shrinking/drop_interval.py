@@ -14,7 +14,7 @@ subtracting `started_at` gives a time of the test. A request without a time (`at
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace as changed
 from itertools import pairwise
-from typing import Final, TypeAlias
+from typing import Final
 
 from msgspec.structs import replace
 
@@ -25,7 +25,7 @@ from .failure_hints import FailureHints
 from .keep_interval import LEAD_NS, with_timed_faults
 from .passes import Candidates, without_orphans
 
-Interval: TypeAlias = tuple[int, int]
+type Interval = tuple[int, int]
 """An interval (start, end), in nanoseconds since the start of the test."""
 
 MIN_SAVED_SHARE: Final = 0.25

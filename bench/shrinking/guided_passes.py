@@ -40,7 +40,7 @@ from ..runtimes.registry import runtime_kind_for
 from .drop_interval import fault_intervals, with_pause, with_short_waits, without_intervals
 from .failure_hints import FailureHints, is_classified_immediately, operations_of_requests, suspected_requests
 from .keep_interval import LEAD_NS, early_excerpt, late_excerpt, requests_before_fault, with_timed_faults
-from .passes import Candidates, T, earlier_end, remove_by_probability, simpler_values, without_orphans
+from .passes import Candidates, earlier_end, remove_by_probability, simpler_values, without_orphans
 from .specific_messages import with_one_message_class, with_specific_messages
 
 MAX_GUESSES: Final = 3
@@ -418,7 +418,7 @@ def _with_dependencies(test: Test, units: Collection[int]) -> tuple[Fault, ...]:
     return _with_dependencies(test, {*units, *missing}) if missing else without_orphans(schedule)
 
 
-def _priors(weights: Mapping[T, int]) -> dict[T, float]:
+def _priors[T](weights: Mapping[T, int]) -> dict[T, float]:
     """Turn relative weights into the probability that each item is required.
 
     The probabilities sum to at most EXPECTED_REQUIRED. Each is capped, because an item at 1 would never be removed.

@@ -16,7 +16,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace as changed
 from functools import partial
 from itertools import chain
-from typing import Final, TypeAlias
+from typing import Final
 
 from msgspec.structs import replace
 
@@ -61,8 +61,8 @@ from .step_passes import shorter_walks
 from .walk_passes import shrink_dense_walk
 from .weakened_faults import faults_as_injected
 
-Pass: TypeAlias = Callable[[ShrinkAttempts], object]
-Cut: TypeAlias = Callable[[FailureHints], Candidates]
+type Pass = Callable[[ShrinkAttempts], object]
+type Cut = Callable[[FailureHints], Candidates]
 
 FEW_SEEDS, MANY_SEEDS = 4, 24
 """How many other seeds a test is tried with: at first, and if the failure needs luck."""

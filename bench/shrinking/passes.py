@@ -17,7 +17,7 @@ from dataclasses import replace as changed
 from functools import partial
 from itertools import accumulate, count, islice, pairwise, permutations
 from operator import mul
-from typing import Final, TypeAlias, TypeVar
+from typing import Final
 
 from msgspec.structs import replace
 
@@ -35,9 +35,8 @@ from ..runner.prepared_run import deploy
 from ..runtimes.nodes.host import messages_of
 from ..runtimes.registry import runtime_kind_for
 
-T = TypeVar("T")
-Candidates: TypeAlias = Generator[Test, bool, None]
-Reduction: TypeAlias = Callable[[Test], Candidates]
+type Candidates = Generator[Test, bool]
+type Reduction = Callable[[Test], Candidates]
 
 FIRST_SEARCHED_VALUE: Final = 101
 """The smallest value to write to an external program. Its report searches messages and files for the value's bytes,
@@ -230,7 +229,7 @@ def numbered_faults(test: Test) -> Candidates:
         """Renumber a reference such as `unit:3`, which selects the servers that fault 3 hit."""
         return re.sub(r"\b(unit|others|rest):(\d+)", lambda match: f"{match[1]}:{numbers[int(match[2])]}", text)
 
-    def trigger(when: T) -> T:
+    def trigger[T](when: T) -> T:
         if not isinstance(when, Trigger):
             return when
         follows = None if when.follows is None else numbers[when.follows]
@@ -266,7 +265,7 @@ READABILITY_REDUCTIONS: Final[Sequence[Reduction]] = (
 """The reductions that make it easier to read."""
 
 
-def remove_chunks(items: tuple[T, ...], make: Callable[[tuple[T, ...]], Test | None]) -> Candidates:
+def remove_chunks[T](items: tuple[T, ...], make: Callable[[tuple[T, ...]], Test | None]) -> Candidates:
     """Try removing all items, then halves, quarters and so on down to single items, working from the end."""
     size = len(items)
     while size:
@@ -280,7 +279,7 @@ def remove_chunks(items: tuple[T, ...], make: Callable[[tuple[T, ...]], Test | N
         size = min(size, len(items) + 1) // 2
 
 
-def remove_by_probability(probabilities: Mapping[T, float], make: Callable[[set[T]], Test | None]) -> Candidates:
+def remove_by_probability[T](probabilities: Mapping[T, float], make: Callable[[set[T]], Test | None]) -> Candidates:
     """Remove items, given the probability that the failure requires each. This is cheaper than `remove_chunks`.
 
     Each candidate omits the least likely items, as many as maximize the expected gain. If it passes, one of them is

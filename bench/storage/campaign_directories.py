@@ -9,7 +9,7 @@ import re
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Final, TypeAlias
+from typing import Final
 
 import msgspec
 
@@ -18,7 +18,7 @@ from .saved_runs import decoded
 
 _NUMBER: Final = r"-([2-9]|[1-9]\d+)"  # The first campaign run has no suffix.
 
-ResultSizes: TypeAlias = tuple[tuple[str, int], ...]
+type ResultSizes = tuple[tuple[str, int], ...]
 """The directory name and `result_size` of campaign runs, oldest first."""
 
 

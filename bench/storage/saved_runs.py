@@ -7,7 +7,6 @@ The private structs have only those fields of `test.json` and `results.json` tha
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TypeVar
 
 import msgspec
 
@@ -17,8 +16,6 @@ from splitbrain.reports.model.run_counts import RunCounts, after_warm_up
 
 from ..exit_codes import exit_code_for
 from .file_names import EXTENDED_DIR, RESULTS, SHRUNK_DIR, TEST
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -128,7 +125,7 @@ class _Results(msgspec.Struct):
     operations: int = 0
 
 
-def decoded(path: Path, kind: type[T]) -> T | None:
+def decoded[T](path: Path, kind: type[T]) -> T | None:
     """Decode a JSON file as `kind`. Return None if it is unreadable or malformed."""
     try:
         return msgspec.json.decode(path.read_bytes(), type=kind)

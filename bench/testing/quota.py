@@ -1,17 +1,14 @@
 """Limits the seeds of a test that `verify` may skip as inconclusive, as a series or a campaign does."""
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from splitbrain.reports.model.pass_rule import PlainOutcome
 
 from ..checking.command_result import Runs, result_of
-
-if TYPE_CHECKING:
-    from .seeds import SkippedRun
+lazy from .seeds import SkippedRun
 
 
-def quota_failure(passed_count: int, skipped: "Sequence[SkippedRun]") -> str:
+def quota_failure(passed_count: int, skipped: Sequence[SkippedRun]) -> str:
     """Return the failure message of a test with these seeds, or "" if it passes."""
     inconclusive = (Runs(PlainOutcome(each.grade, each.reason_code)) for each in skipped)
     result = result_of([Runs(PlainOutcome("valid"), passed_count), *inconclusive], "test suite")

@@ -4,11 +4,12 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from functools import wraps
 from inspect import iscoroutinefunction
-from typing import Any, Final, NamedTuple, TypeVar, cast
+from typing import Any, Final, NamedTuple, cast
+lazy from unittest import SkipTest
 
 from splitbrain.errors import UsageError
 
-F = TypeVar("F", bound=Callable[..., object])
+lazy from .quota import quota_failure
 
 SEEDS: Final = "_splitbrain_seeds"
 """The function attribute that holds a test's seeds."""
@@ -25,7 +26,7 @@ class InterruptedFailureError(AssertionError):
     """A test has failed, and the user did not wait for its explanation. pytest ends after this test."""
 
 
-def seeds(chosen: int | Iterable[int]) -> Callable[[F], F]:
+def seeds[F: Callable[..., object]](chosen: int | Iterable[int]) -> Callable[[F], F]:
     """Make pytest run a test once for each seed. A `unittest.TestCase` method gets subtests instead.
 
     >>> @seeds(20)
@@ -65,8 +66,6 @@ class SkippedRun(NamedTuple):
     is_unrecovered: bool = False
 
     def as_exception(self) -> Exception:
-        from unittest import SkipTest  # The pytest plug-in imports this module at startup.
-
         error = SkipTest(self.message)
         vars(error)[_SKIPPED_RUN] = self
         return error
@@ -98,8 +97,6 @@ class _Subtests:
                 self._skipped.append((seed, run))
 
     def close(self) -> None:
-        from .quota import quota_failure  # The pytest plug-in imports this module at startup.
-
         __tracebackhide__ = True
         skipped = [run for _, run in self._skipped]
         if message := quota_failure(self._tried - len(skipped), skipped):
@@ -109,7 +106,7 @@ class _Subtests:
                 raise skip.as_exception()
 
 
-def _as_method(function: F) -> F:
+def _as_method[F: Callable[..., object]](function: F) -> F:
     """Wrap a method to run all seeds as subtests when unittest calls it without a seed."""
 
     @wraps(function)

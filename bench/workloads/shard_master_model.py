@@ -10,7 +10,7 @@ creates the next numbered configuration, or returns False and has no effect.
 from collections.abc import Hashable
 from functools import cache
 from itertools import product
-from typing import Final, NamedTuple, TypeAlias, cast
+from typing import Final, NamedTuple, cast
 
 from splitbrain.checkers.models.model import ANY, Model, one_object
 from splitbrain.checkers.models.values import same
@@ -23,7 +23,7 @@ NO_OWNER: Final = ""
 NEWEST: Final = -1
 """The input of a query for the newest configuration."""
 
-QueryOutput: TypeAlias = tuple[int, tuple[str, ...], tuple[tuple[str, tuple[str, ...]], ...]]
+type QueryOutput = tuple[int, tuple[str, ...], tuple[tuple[str, tuple[str, ...]], ...]]
 """The output of a query: the configuration's number, the owner of each shard, and the servers of each group."""
 
 
@@ -35,7 +35,7 @@ class Assignment(NamedTuple):
     members: tuple[str, ...]
 
 
-Steps: TypeAlias = tuple[tuple[Hashable, Assignment], ...]
+type Steps = tuple[tuple[Hashable, Assignment], ...]
 
 # All groups but the last have joined at the start, and each join created one configuration.
 INITIAL: Final = Assignment(len(GROUPS) - 1, (), GROUPS[:-1])

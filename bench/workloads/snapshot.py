@@ -8,7 +8,6 @@ that two more from s2, with 2 and 4 tokens, are in flight.
 import random
 from collections import Counter
 from collections.abc import Collection, Iterator
-from typing import TypeAlias
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.findings import anomaly_details
@@ -24,8 +23,8 @@ from ..definition.workload import Calls, Workload
 INITIAL_TOKENS = 10
 """The number of tokens with which each server starts."""
 
-Counts: TypeAlias = tuple[tuple[str, int], ...]
-Channels: TypeAlias = tuple[tuple[str, tuple[int, ...]], ...]
+type Counts = tuple[tuple[str, int], ...]
+type Channels = tuple[tuple[str, tuple[int, ...]], ...]
 PARTS = Shape(
     "a list of [node, tokens, sent, received, channels]", tuple[tuple[str, int, Counts, Counts, Channels], ...]
 )

@@ -18,7 +18,6 @@ from functools import partial
 from pathlib import Path
 from random import Random
 from tempfile import TemporaryDirectory
-from typing import TypeVar
 
 import click
 import msgspec
@@ -29,8 +28,6 @@ from splitbrain.histories.operation import Value
 from splitbrain.histories.store import load, save
 
 CLIENTS = 5
-
-T = TypeVar("T")
 
 
 class Line(msgspec.Struct, frozen=True):
@@ -109,7 +106,7 @@ def compare_with_peer(peer: Path, lines: list[Line], rounds: int) -> None:
                 command = [sys.executable, "-c", PROBE, *files.values()]
                 env = os.environ | {"PYTHONPATH": str(checkout / "src")}
                 times = [*map(float, subprocess.check_output(command, cwd=folder, env=env).split())]
-                best[checkout] = [*map(min, best.get(checkout, times), times)]
+                best[checkout] = [*map(min, best.get(checkout, times), times, strict=False)]
     click.echo(f"{'into columns, seconds':30}{'here':>9}{'peer':>9}{'ratio':>8}")
     for name, ours, theirs in zip(files, *best.values(), strict=True):
         click.echo(f"{name:30}{ours:9.3f}{theirs:9.3f}{ours / theirs:7.2f}x")
@@ -167,7 +164,7 @@ def paired(lines: list[Line]) -> Iterator[str]:
         yield msgspec.json.encode(row | {"call": invocation.time, "return": line.time}).decode()
 
 
-def best(rounds: int, work: Callable[[], T]) -> tuple[float, T]:
+def best[T](rounds: int, work: Callable[[], T]) -> tuple[float, T]:
     """The shortest CPU time of `work` in seconds, and its result."""
     times: list[float] = []
     for _ in range(rounds):

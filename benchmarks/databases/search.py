@@ -143,7 +143,7 @@ def bugs(
     wanted, goal = (get_args(FailureKind), "all") if invariants else (visible, "linearizable")
     settings = dict(option.split("=", 1) for option in options)
     tests = [
-        Test(system, bug=bug, options=settings, upgrade=upgrade, mode="simulated", goal=goal, planner=planner)
+        Test(system, bug=bug, options=settings, upgrade=upgrade, mode="simulated", fail_on=goal, planner=planner)
         for system in systems
         for bug in names or catalogue.system(system).bugs or [None]
     ]

@@ -37,7 +37,7 @@ def measure(system: str, bug: str, seed: int, servers: int, variations: Collecti
         workload="kv" if "kv" in variations else "register",
         keys=search_tuning.NODE_KEYS,
         clients=search_tuning.NODE_CLIENTS,
-        goal="linearizable",
+        fail_on="linearizable",
     )
     with patch.dict(vars(search_tuning), {name: (0,) for name in PROBABILITIES if name not in variations}):
         test = with_churn_plan(test, STEPS)

@@ -1,7 +1,7 @@
 """Measures `splitbrain explore`: the speed of the native and Python searches, and the planted bugs found.
 
 python benchmarks/detection/model_checking.py speed
-python benchmarks/detection/model_checking.py bugs [--seconds 60] [--goal linearizable] [SYSTEM[:BUG]...]
+python benchmarks/detection/model_checking.py bugs [--seconds 60] [--fail-on linearizable] [SYSTEM[:BUG]...]
 """
 
 import resource
@@ -41,7 +41,7 @@ def speed() -> None:
 @main.command()
 @click.argument("names", nargs=-1)
 @click.option("--seconds", default=60.0)
-@click.option("--goal", "goals", multiple=True)
+@click.option("--fail-on", "goals", multiple=True)
 def bugs(names: tuple[str, ...], seconds: float, goals: tuple[str, ...]) -> None:
     """Search for each bug with the defaults of the command. A bug counts if an ordinary run of its trace fails."""
     found = []

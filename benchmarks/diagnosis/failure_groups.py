@@ -84,7 +84,7 @@ class Campaign:
 
 
 NODES = "--seeds 24 --keep 2 --shrink-time 3s"
-VIOLATIONS = f"{NODES} --goal linearizable"
+VIOLATIONS = f"{NODES} --fail-on linearizable"
 """Without invariants, the bugs have the same symptoms, as in an external store."""
 EXTERNAL = "--seeds 10 --keep 2 --shrink-time 20s"
 CAMPAIGNS = (

@@ -97,7 +97,7 @@ def report(system: str, samples: dict[str, Sample]) -> bool:
     baseline, has_passed = samples["namespaces"], True
     for name, sample in samples.items():
         reference = "confined" if name == "rerun" else "namespaces"
-        identical = sum(map(str.__eq__, sample.event_logs, samples[reference].event_logs))
+        identical = sum(map(str.__eq__, sample.event_logs, samples[reference].event_logs, strict=False))
         if system in SYSTEMS or name == "rerun":
             has_passed &= identical == len(sample.event_logs)
         verdicts = ", ".join(f"{sample.verdicts.count(each)} {each}" for each in sorted(set(sample.verdicts)))

@@ -25,7 +25,7 @@ FAILING = (
     "sharded --bug serves-on --seed 100",
 )
 PASSING = ("primary_backup --seed 1", "exactly_once --seed 1 --operations 5000 --rate 500 --time 60s")
-OPTIONS = ("--planner", "5", "--goal", "linearizable", "--jobs", "1")
+OPTIONS = ("--planner", "5", "--fail-on", "linearizable", "--jobs", "1")
 """Every release since 0.7 draws the same faults with this planner."""
 REPEATS, STEPS = 3, 30
 FLAGS = [

@@ -31,7 +31,7 @@ TUTORIAL_OPTIONS = {
 # This also runs under old releases, so it passes `mode` by its former name.
 PROGRAM = """
 import json, sys, splitbrain
-result = splitbrain.run(world="simulated", rate=50, **json.loads(sys.argv[1]))
+result = splitbrain.run(mode="simulated", rate=50, **json.loads(sys.argv[1]))
 print(f"{len(result.history)} operations, {result.record.faults_begun} faults, hash {result.record.event_log[:8]}")
 """
 

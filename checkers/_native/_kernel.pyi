@@ -1,15 +1,14 @@
 from array import array
 from collections.abc import Callable
-from typing import TypeAlias
 
 # Arguments are positional. See engines/columns.py for columns and engines/meter.py for limits; -1 means no deadline.
 # Result arrays are raw bytes with typecode `i`, except that `kind` has typecode `B`.
 
-Numbers: TypeAlias = "array[int]"
+type Numbers = "array[int]"
 # outcome (0 valid, 1 invalid, 2 unknown), way, reason, order, operation, since, states, configurations
-Answer: TypeAlias = tuple[int, int, int, bytes, int, int, bytes, int]
+type Answer = tuple[int, int, int, bytes, int, int, bytes, int]
 # The stop reason. If it is 0, the columns kind, a, b, call and return follow, and the original operation numbers.
-Columns: TypeAlias = tuple[int, *tuple[bytes, ...]]
+type Columns = tuple[int, *tuple[bytes, ...]]
 
 def search_register(
     kind: Numbers,

@@ -12,6 +12,7 @@ from array import array
 from collections.abc import Callable, Container, Hashable, Iterator
 from itertools import islice, pairwise
 from typing import Final
+lazy from statistics import median
 
 from splitbrain.histories.column_functions import (
     distinct,
@@ -25,7 +26,7 @@ from splitbrain.histories.columns import NEVER, NO_TIME, OUTCOMES, Columns
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Value, is_lock_operation
 
-from ..models.model import ANY, Anything
+from ..models.model import ANY
 from ..models.values import all_canonical, canonical, format_model_value
 
 INDETERMINATE_ERROR_PATTERN: Final = (
@@ -128,8 +129,6 @@ def failures_at_the_deadline(columns: Columns, paused: Container[int] = ()) -> I
     timeout_count = sum(duration >= MIN_RATIO_TO_SLOWEST * longest for duration in durations[FAIL])
     if timeout_count < MIN_TIMEOUTS:
         return
-    from statistics import median  # Slow to import, and rarely needed.
-
     if longest and longest >= MIN_RATIO_TO_MEDIAN * median(durations[OK] or [0]):
         yield (
             f"{timeout_count} operations failed after {longest / 1000000000.0:.3g} s, probably by timeout; operations "
@@ -175,7 +174,7 @@ def failures_that_were_seen(columns: Columns) -> Iterator[str]:
         )
 
 
-def _written_value(f: Value, argument: Value) -> "Value | Anything":
+def _written_value(f: Value, argument: Value) -> Value | ANY:
     """Return the value that a `write` or `cas` would write, or ANY for other operations."""
     if f == "write":
         return argument

@@ -18,6 +18,7 @@ from msgspec.structs import replace
 from splitbrain.histories.columns import OUTCOMES
 from splitbrain.histories.history import History
 from splitbrain.support.advice import spelled
+lazy from splitbrain.histories.formats.field_names import names_sessions
 
 from ..self_overlaps import self_overlaps
 from ..time_limit import in_time
@@ -56,8 +57,6 @@ def doubtful_client_fields(history: History) -> tuple[str, ...]:
     fields = history.reading.possible_clients if history.reading else ()
     if not fields:
         return ()
-    from splitbrain.histories.formats.field_names import names_sessions  # Only inferred formats load it.
-
     processes, outcomes, failed = history.columns.process, history.columns.outcome, OUTCOMES.index("fail")
     total = len(outcomes) - outcomes.count(failed)
     if total < 2 or 2 * len({*processes}) <= total:  # This is much faster than counting.

@@ -23,6 +23,13 @@ from .engines.registry import BY_NAME
 from .key_checks import MAX_COUNTEREXAMPLES, MIN_EXPLAIN_SECONDS, key_verdict_stages
 from .key_verdict import KeyVerdict
 from .remaining_budget import Deadline
+lazy from .counterexample.allowed_responses import with_responses_at_ties
+lazy from .counterexample.confirm import violation_position
+lazy from .counterexample.other_keys import with_other_keys
+lazy from .counterexample.vanished_writes import with_vanished_write
+lazy from .counterexample.witnessed_losses import with_loss_first
+lazy from .streaming import Streaming
+lazy from .ties import resolve_ties
 
 MAX_LISTED_KEYS = 1_000
 """Maximum number of keys listed in a verdict's details."""
@@ -74,8 +81,6 @@ class _Linearizable(Struct, frozen=True):
         # In a coarse history, events with equal timestamps (*ties*) have no known order. `unsettled` are the keys on
         # which the search for a linearizable order of the ties gave up.
         if history.coarse:
-            from .ties import resolve_ties
-
             deadline = Deadline(budget)
             history, unsettled = resolve_ties(self.model, history, budget)
             remaining = deadline.left()
@@ -94,12 +99,6 @@ class _Linearizable(Struct, frozen=True):
 
         # The counterexamples: earliest first, except that a proven lost write goes before a possible stale read.
         for stage in key_stages:
-            from .counterexample.allowed_responses import with_responses_at_ties
-            from .counterexample.confirm import violation_position
-            from .counterexample.other_keys import with_other_keys
-            from .counterexample.vanished_writes import with_vanished_write
-            from .counterexample.witnessed_losses import with_loss_first
-
             verdicts = _without_uncertain_violations(stage, unsettled)
             evidence = [each.evidence for each in verdicts if each.evidence is not None]
             evidence = sorted(evidence, key=violation_position)[:MAX_COUNTEREXAMPLES]
@@ -119,8 +118,6 @@ class _Linearizable(Struct, frozen=True):
 class _StreamedLinearizable(_Linearizable, frozen=True):
     def stream(self) -> Stream:
         """Return an incremental checker for a run in progress."""
-        from .streaming import Streaming
-
         return Streaming(self.model)
 
 

@@ -6,7 +6,7 @@ All need `history.is_whole`: in a filtered history, row numbers are not operatio
 
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, cast
+from typing import cast
 
 from msgspec import Struct
 
@@ -28,9 +28,8 @@ from .engines.meter import LimitReachedError
 from .engines.registers import Register, Registers, is_register, registers
 from .key_verdict import KeyVerdict
 from .remaining_budget import Deadline
-
-if TYPE_CHECKING:
-    from ..models.object_stores import Stored
+lazy from ..models.object_stores import Stored
+lazy from .engines.tags import registers_with_guessed_tags
 
 QUICK_CONFIGURATIONS = 20_000
 QUICK_CONFIGURATIONS_PER_OPERATION = 4
@@ -133,8 +132,6 @@ def _has_tags(model: Model, history: History) -> bool:
 
 
 def _check_tags(history: Columns, clock: Deadline, known: ColumnarResult) -> None:
-    from .engines.tags import registers_with_guessed_tags
-
     if guess := registers_with_guessed_tags(history, clock.limits(QUICK_CONFIGURATIONS)):
         # On a doubted key, one tag has two contents, which a register of tags cannot detect.
         registers, doubted = guess

@@ -16,6 +16,7 @@ from collections.abc import Callable, Container, Iterator, Mapping, Sequence
 from dataclasses import replace
 from math import inf
 from time import process_time
+lazy from concurrent.futures import ThreadPoolExecutor, wait
 
 from msgspec import structs
 
@@ -40,6 +41,14 @@ from .engines.meter import StopReason
 from .engines.registers import is_register
 from .key_verdict import KeyVerdict
 from .remaining_budget import Deadline
+lazy from ..time_limit import TooLongError
+lazy from .counterexample.find import from_conflicts, from_stale_read, from_stopped_search
+lazy from .counterexample.first_failure import BASE_CONFIGURATIONS, CONFIGURATIONS_PER_OPERATION, culprit_of
+lazy from .counterexample.from_dead_end import counterexample
+lazy from .counterexample.local_search import culprit_in, evidence_near, has_only_reads_and_writes
+lazy from .prepare import relevant
+lazy from .undecided import advice_for
+lazy from .verify import is_linearization
 
 MAX_COUNTEREXAMPLES = 3
 """Maximum number of invalid objects that get a counterexample."""
@@ -80,8 +89,6 @@ def key_verdict_stages(
         if evidence:
             yield columnar.key_verdicts(evidence)
             return
-    from .prepare import relevant
-
     # Steps 2 to 4.
     objects = _remaining_objects(model, history, columnar)
     relevant_by_key = {key: relevant(model, operations) for key, operations in objects.items()}
@@ -169,8 +176,6 @@ def _from_conflicts(
     evidence: dict[Value, Evidence] = {}
     if all(result.validity is not Validity.UNKNOWN for result in results.values()):
         return evidence
-    from .counterexample.find import from_conflicts, from_stale_read, from_stopped_search
-
     for key, result in results.items():
         if result.validity is Validity.UNKNOWN and result is not _MODEL_FAILED and not clock.spent():
             proof = (
@@ -215,8 +220,6 @@ def _search_further(
     if workers <= 1:
         results.update((key, further(key)) for key in undecided)
         return
-    from concurrent.futures import ThreadPoolExecutor, wait
-
     with ThreadPoolExecutor(workers) as pool:
         try:
             futures = [pool.submit(further, key) for key in undecided]
@@ -255,9 +258,6 @@ def decide(
     stop: bytearray | None = None,
 ) -> EngineResult:
     """Check the relevant operations of one object. Verify any linearization before returning it."""
-    from ..time_limit import TooLongError
-    from .verify import is_linearization
-
     model = model.specialised(operations) if model.specialised else model
     clock = Deadline(budget if stop is None else replace(budget, stop=stop))
     result = choose.decide(model, operations, budget, engine, stop)
@@ -277,8 +277,6 @@ def _local_counterexamples(
 
     Return an empty dict unless this yields as many counterexamples as should be reported.
     """
-    from .counterexample.local_search import culprit_in, evidence_near, has_only_reads_and_writes
-
     if not all(has_only_reads_and_writes(register) for _, register in columnar.invalid.values()):
         return {}
     operation_count = sum(register.operations for _, register in columnar.invalid.values())
@@ -310,8 +308,6 @@ def _add_counterexamples(
     `verdict_seconds` is the CPU time that the verdict took. It extends the time limit, because the search must be
     repeated if the engine kept no partial linearization.
     """
-    from .counterexample.from_dead_end import counterexample
-
     seconds = _explain_seconds(clock.budget, sum(map(len, relevant_by_key.values())))
     # `clock` limits the search for a short proof. `overall` also covers the fallback: where the search got stuck.
     overall, clock = clock.share(2 * (seconds + verdict_seconds)), clock.share(seconds)
@@ -357,8 +353,6 @@ def _culprit(
     result: EngineResult,
     clock: Deadline,
 ) -> Operation | None:
-    from .counterexample.first_failure import BASE_CONFIGURATIONS, CONFIGURATIONS_PER_OPERATION, culprit_of
-
     if result.conflict is not None:
         return max(result.conflict.operations, key=_return_position)
     # The longest order that the search found got stuck at the first return outside it. But the search of a register
@@ -398,8 +392,6 @@ def _reason(model: Model, operations: Sequence[Operation], result: EngineResult,
         at = "" if start is None or reached.completed is None else f" at {(reached.completed - start) / 1e9:.3f} s"
         returned = sum(_return_position(each) < _return_position(reached) for each in operations)
         progress = f"; it reached the end of operation {reached.index}{at}, {returned} of {len(operations)} operations"
-    from .undecided import advice_for
-
     return f"{result.reason}{progress}; {advice_for(model, operations, result.limit)}"
 
 

@@ -31,7 +31,7 @@ class Deadline:
         self._deadline = None if budget.seconds is None else monotonic() + budget.seconds
         self._cpu_deadline = None if work is None else thread_time() + work
 
-    def share(self, work: float) -> "Deadline":
+    def share(self, work: float) -> Deadline:
         """Return a deadline that also expires after `work` CPU seconds. An unlimited deadline stays unlimited."""
         left = self.left()
         return self if left.seconds is None else Deadline(left, work)

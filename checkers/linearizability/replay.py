@@ -18,6 +18,9 @@ from ..models.drains import DrainOrderStep
 from ..models.model import Model, State
 from ..models.step_kinds import kind_of
 from ..models.values import canonical, same
+lazy from ..models.multi_register import steps
+lazy from ..models.priority_queues import priority_of, takes_least
+lazy from ..models.transactions import keys
 
 _INSERTIONS: Final = ("enqueue", "push")
 
@@ -49,12 +52,8 @@ def replay_of(model: Model, operations: Sequence[Operation]) -> Replay:
         case "bag" | "priority-queue" if model.agrees is same:
             return _Heap(model, operations)
         case "multi-register":
-            from ..models.multi_register import steps
-
             return _Map(model, lambda operation: [key for _, key, _ in steps(operation)], canonical)
         case "transactions":
-            from ..models.transactions import keys
-
             return _Map(model, keys, lambda key: key)
     return WholeStates(model, (model.initial,))
 
@@ -201,8 +200,6 @@ class _Heap:
     """The step returns one state per removable value. Copying a reference is this much cheaper than other work."""
 
     def __init__(self, model: Model, operations: Sequence[Operation]) -> None:
-        from ..models.priority_queues import priority_of, takes_least
-
         self._model = model
         self._is_bag = kind_of(model) == "bag"
         initial = _initial(model)

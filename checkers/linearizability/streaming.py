@@ -22,7 +22,7 @@ Memory use depends on the open operations, their allowed responses and the lost 
 from bisect import bisect_left
 from collections.abc import Hashable, Iterator, Mapping
 from math import inf
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, NamedTuple
 
 from splitbrain.errors import HistoryError
 from splitbrain.histories.event import Completion, Event, Invocation
@@ -44,7 +44,7 @@ with many unknown outcomes, the check would take longer than the run.
 BOUNDED_CONFIGURATIONS, BOUNDED_CREDIT_OPERATIONS = 100, 10
 """The limits of a check that only saves time. Those above let appends with unknown outcomes cost more than the run."""
 
-Responses: TypeAlias = frozenset[Hashable]
+type Responses = frozenset[Hashable]
 """Outputs that the model allows."""
 
 
@@ -170,20 +170,20 @@ class _Configuration(NamedTuple):
     def key(self) -> Hashable:
         return canonical(self.state), frozenset(self.done.items()), self.just_blind
 
-    def without(self, index: int) -> "_Configuration":
+    def without(self, index: int) -> _Configuration:
         """Return the configuration without an operation that has ended."""
         done = {other: outputs for other, outputs in self.done.items() if other != index}
         idle = {other: entry for other, entry in self.idle.items() if other != index}
         return self._replace(done=done, idle=idle, just_blind=False)
 
-    def with_one_less(self, kind: Hashable, before: float = inf) -> "_Configuration":
+    def with_one_less(self, kind: Hashable, before: float = inf) -> _Configuration:
         """Use up the latest lost operation of this kind called before `before`. Earlier ones are more flexible."""
         calls = self.lost[kind]
         i = bisect_left(calls, before) - 1
         remaining = {**self.lost, kind: calls[:i] + calls[i + 1 :]}
         return self._replace(lost={kind: calls for kind, calls in remaining.items() if calls})
 
-    def dominates(self, other: "_Configuration") -> bool:
+    def dominates(self, other: _Configuration) -> bool:
         """Return whether this configuration allows every continuation of `other`, which must have the same key."""
         for kind, calls in other.lost.items():
             own = self.lost.get(kind, ())

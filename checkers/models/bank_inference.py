@@ -11,7 +11,7 @@ shorten counterexamples, `blind` substitutes two unchecked operations: `hold` se
 from collections.abc import Mapping, Sequence, Set
 from dataclasses import replace as with_hints
 from functools import lru_cache, partial
-from typing import Any, Final, TypeAlias, cast
+from typing import Any, Final, cast
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -25,17 +25,17 @@ from .model import ANY, Adapted, Anomaly, Model, State, Step, unnamed
 from .operation_names import renamed, with_values
 from .values import format_model_value
 
-Account: TypeAlias = "tuple[Value, int, int | None]"
+type Account = tuple[Value, int, int | None]
 """(name, balance, None) if the balance is known, otherwise (name, net change, lowest net change so far)."""
 
-Balances: TypeAlias = "tuple[tuple[Value, int], ...]"
+type Balances = tuple[tuple[Value, int], ...]
 """(account, amount) pairs, such as the result of a read or the input of a `hold`."""
 
 FIELDS: Final = tuple(NAMES[each].split() for each in ("source", "target", "amount"))
 """The accepted field names for the source, target and amount of a transfer."""
 
 
-def bank_of(balance: "int | Balances | None" = None, *, overdraft: bool = False) -> Model:
+def bank_of(balance: int | Balances | None = None, *, overdraft: bool = False) -> Model:
     """Return the model of a bank with arbitrary account names.
 
     `balance` is one initial balance for all accounts, one per account, or None to infer each from its first read.

@@ -62,10 +62,10 @@ class Instruction(Struct, frozen=True, gc=False):
 class Elements(Struct, frozen=True):
     """An appendable sequence: a tuple or a string, compared by its elements."""
 
-    items: "tuple[Value, ...] | str"
+    items: tuple[Value, ...] | str
 
 
-def as_elements(value: Value, kind: type) -> "Value | Elements":
+def as_elements(value: Value, kind: type) -> Value | Elements:
     """Wrap the value in `Elements` if it is an instance of `kind`, which is `tuple` or `str`."""
     return Elements(value) if isinstance(value, kind) else value  # type: ignore[arg-type]
 

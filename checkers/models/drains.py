@@ -6,7 +6,7 @@ A drain removes and returns all elements. For example, `drain → [1, 2]` become
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace as replace_data
 from itertools import count
-from typing import TypeAlias, cast
+from typing import cast
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -18,7 +18,7 @@ from .bytecode import CompiledStep, Instruction, Opcode
 from .model import Adapted, Model, State, Step
 from .operation_names import functions
 
-Event: TypeAlias = tuple[int, int, int, bool]
+type Event = tuple[int, int, int, bool]
 """(original event position, offset within a drain, index in the new operation list, whether it is a return)."""
 
 
@@ -29,10 +29,10 @@ class Turn(Struct, frozen=True):
     rank: int
 
 
-Turns: TypeAlias = Mapping[int, Turn]
+type Turns = Mapping[int, Turn]
 """The turns of the dequeues whose order the model enforces, by operation index."""
 
-LastTurns: TypeAlias = tuple[tuple[int, int], ...]
+type LastTurns = tuple[tuple[int, int], ...]
 """The last turn of each drain that has begun."""
 
 

@@ -11,13 +11,13 @@ from msgspec.structs import replace
 
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
-from splitbrain.support.loading import resolve
 
 from .bytecode import ALWAYS_FAILS, CompiledStep, Instruction, Opcode
 from .model import ANY, Adapted, Anomaly, Model, State, Step, unnamed
 from .operation_names import functions, outputs_of, renamed
 from .step_kinds import kind
 from .values import canonical, format_model_value
+lazy from .mutable_sets import adapt as adapt_mutable_set
 
 LOST: Final = "lost element"
 
@@ -52,7 +52,7 @@ def adapt(model: Model, history: History) -> Adapted:
     checks_adds = history.source.is_literal and outputs_of(history, "add") - {None} and not are_all_new(history)
     if functions(history).isdisjoint(("remove", "contains")) and not checks_adds:
         return Adapted(model, history)
-    return cast(Adapted, resolve(".mutable_sets:adapt", __package__)(model, history))
+    return adapt_mutable_set(model, history)
 
 
 def are_all_new(history: History) -> bool:

@@ -17,6 +17,9 @@ from .multi_register import steps
 from .operation_names import functions, map_operations, outputs_of, renamed
 from .registers import as_cas
 from .values import canonical, same
+lazy from .key_values import MISSING_VALUES
+lazy from .store import store
+lazy from .transactions import transactions
 
 _MODELS_WITH_ARGUMENT: Final = (
     "register",
@@ -64,8 +67,6 @@ def model_with_initial_values(model: Model, history: History) -> Model:
         held = ((key, value) for key in sorted(keys, key=repr) if (value := initial_value_of(initial, key)) is not None)
         return replace(model, name=f"{kind} holding {text}", initial=tuple(held))
     if kind == "transactions" and per_key is None:
-        from .transactions import transactions
-
         return transactions(initial)
     if kind not in _COLLECTIONS:
         raise UsageError(f"the model {model.name} does not accept these initial values")
@@ -126,9 +127,6 @@ def _filled(model: Model, value: Value) -> State:
 
 def _store(model: Model, history: History, first: Mapping[str, Value]) -> Adapted:
     """Switch to the general model of store.py, whose state is (value,), or () for a missing key."""
-    from .key_values import MISSING_VALUES
-    from .store import store
-
     plain = replace(store(MISSING_VALUES, lists=tuple in map(type, first.values())), name=model.name)
     states = {key: (value,) for key, value in first.items() if value is not None}
     return Adapted(_with_states(plain, states), renamed(history, {"read": "get", "write": "put"}))

@@ -25,6 +25,7 @@ from .catalogue import ADVICE, MODELS, NoModelError, by_name
 from .model import Model
 from .multi_register import is_transaction
 from .operation_names import OK, functions, have_no_input, inputs, outputs_of
+lazy from .initial_values import model_with_initial_values
 
 READS: Final = frozenset({"read", "get"})
 _RETURNING_VALUES: Final = {
@@ -102,7 +103,7 @@ def _unsupported_names_error(names: frozenset[str], models: Sequence[Model]) -> 
     )
 
 
-def recorded(history: History, reading: "FieldMapping | None" = None) -> Model:
+def recorded(history: History, reading: FieldMapping | None = None) -> Model:
     """Like `infer`, but also apply the recorded initial values and field mapping. May raise NoModelError."""
     has_tags = reading is not None and bool(reading.fields.get("tag"))  # Even if no read returns a write's tag.
     is_object_store = has_tags and functions(history) <= READS | {"put", "write", "delete"}
@@ -116,8 +117,6 @@ def recorded(history: History, reading: "FieldMapping | None" = None) -> Model:
             return by_name("kv:null")
         is_counter = model.name == "rmw-register" and functions(history) <= COUNTER_OPS | READS | {"add"}
         return by_name("rmw-register:0") if is_counter else model
-    from .initial_values import model_with_initial_values  # Few histories have initial values.
-
     try:
         return model_with_initial_values(model, history)
     except UsageError:
@@ -268,5 +267,5 @@ def _values(history: History) -> Iterator[tuple[bool, Value]]:
             yield f in reads, value
 
 
-def _name_ids(values: Sequence[Value], column: "array[int]", names: Set[str]) -> Set[int]:
+def _name_ids(values: Sequence[Value], column: array[int], names: Set[str]) -> Set[int]:
     return {number for number in distinct(column) if values[number] in names}

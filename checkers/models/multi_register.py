@@ -5,7 +5,7 @@ same list with the read values filled in. A transaction is atomic, so linearizab
 """
 
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Final, TypeAlias, cast
+from typing import Final, cast
 
 from msgspec.structs import replace
 
@@ -19,7 +19,7 @@ from .step_kinds import kind
 from .transaction_responses import unrequested_step
 from .values import canonical, format_model_value, same
 
-MicroOperation: TypeAlias = "tuple[str, Value, Value]"
+type MicroOperation = tuple[str, Value, Value]
 READS: Final = ("r", "read")
 WRITES: Final = ("w", "write")
 
@@ -95,7 +95,7 @@ def program(operation: Operation) -> Sequence[Instruction]:
     return instructions
 
 
-def cells(state: "tuple[tuple[Value, Value], ...]") -> Mapping[object, object]:
+def cells(state: tuple[tuple[Value, Value], ...]) -> Mapping[object, object]:
     """Return the cell contents for a state."""
     return {canonical(key): _cell_value(value) for key, value in state}
 

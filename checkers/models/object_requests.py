@@ -4,19 +4,19 @@ A *tag* identifies an object's content, like an ETag. For example, `put-if ["a",
 puts=True, content=5, tag="b")`. `create` expects a missing object.
 """
 
-from typing import Final, TypeAlias
+from typing import Final
 
 from msgspec import Struct
 
 from splitbrain.errors import OperationError
 from splitbrain.histories.operation import Operation, Value
 
-from .model import ANY, Anything
+from .model import ANY
 
 FUNCTIONS: Final = frozenset({"get", "put", "delete", "create", "put-if", "delete-if"})
 CONDITIONAL: Final = frozenset({"create", "put-if", "delete-if"})
 
-Expected: TypeAlias = "Value | Anything"
+type Expected = Value | ANY
 
 EXISTS: Final = "*"
 """The condition that every tag meets, as in `If-Match: *`."""
@@ -42,7 +42,7 @@ class Request(Struct, frozen=True):
     @property
     def needed_tag(self) -> Value:
         """The tag that the object must have had; None if there is no such tag."""
-        return None if self.refused or isinstance(self.expects, Anything) or self.expects == EXISTS else self.expects
+        return None if self.refused or self.expects is ANY or self.expects == EXISTS else self.expects
 
     @property
     def has_tag_and_content(self) -> bool:

@@ -34,11 +34,12 @@ from splitbrain.errors import InvalidResponseError
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
-from .model import ANY, Access, Adapted, Anomaly, Anything, Marks, Model, Step
+from .model import ANY, Access, Adapted, Anomaly, Marks, Model, Step
 from .object_requests import EXISTS, FUNCTIONS, Expected, Request, content_and_tag, request_of
 from .operation_names import functions, inputs, outputs_of, renamed, with_values
 from .step_kinds import kind
 from .values import canonical, format_model_value, same
+lazy from .object_anomalies import name_anomaly
 
 NAMES: Final = {"read": "get", "write": "put"}
 
@@ -134,7 +135,7 @@ class _Tags(Struct, frozen=True):
 
     def _assume_met(self, state: Stored, expects: Expected) -> Stored | None:
         """Return the state constrained to meet the condition, or None if it cannot."""
-        if isinstance(expects, Anything):
+        if expects is ANY:
             return state
         if expects is None or expects == EXISTS:
             return state if state.exists == (expects is not None) else None
@@ -345,8 +346,6 @@ def adapt(model: Model, history: History) -> Adapted:
 def anomaly(
     initial: Value, culprit: Operation, counterexample: Sequence[Operation], operations: Sequence[Operation]
 ) -> Anomaly:
-    from .object_anomalies import name_anomaly
-
     return name_anomaly(initial, culprit, counterexample, operations)
 
 

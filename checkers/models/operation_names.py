@@ -19,6 +19,7 @@ from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 from splitbrain.support.garbage_collection import without_collector
 from splitbrain.support.option_lists import split, unquoted
+lazy from splitbrain.histories.formats.vocabulary import operation, set_operations
 
 OK: Final = OUTCOMES.index("ok")
 
@@ -52,7 +53,7 @@ def listed_inputs(history: History, names: Set[str], prefix_length: int = 0) -> 
     return distinct_values(take_rows(columns.input, _rows_of(columns, names)), columns.values, prefix_length)
 
 
-def _rows_of(columns: Columns, names: Set[str]) -> "array[int]":
+def _rows_of(columns: Columns, names: Set[str]) -> array[int]:
     return rows_with(columns.f, {number for number in distinct(columns.f) if columns.values[number] in names})
 
 
@@ -124,8 +125,6 @@ def with_standard_names(history: History, user_names: Mapping[str, str], known: 
     """
     names = {}
     if unknown := functions(history) - known:
-        from splitbrain.histories.formats.vocabulary import operation, set_operations
-
         # The field mapping of an imported file. For a custom model, it leaves the names as they were recorded.
         reading = history.reading
         if reading is not None and reading.is_for_own_model:  # the model would refuse the recorded name

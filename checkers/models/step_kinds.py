@@ -5,18 +5,16 @@ The label is on the function instead of the model, so that replacing a model's s
 
 from collections.abc import Callable
 from types import FunctionType
-from typing import Final, TypeVar
+from typing import Final
 from weakref import WeakKeyDictionary
 
 from .bytecode import CompiledStep
 from .model import Model
 
-F = TypeVar("F")
-
 _KINDS: Final[WeakKeyDictionary[object, str]] = WeakKeyDictionary()  # Some steps are closures.
 
 
-def kind(name: str) -> Callable[[F], F]:
+def kind[F](name: str) -> Callable[[F], F]:
     """Label a step function, as in `@kind("queue")`."""
 
     def mark(step: F) -> F:

@@ -18,7 +18,7 @@ def same(a: object, b: object) -> bool:
     if type(a) is not type(b):
         return isinstance(a, tuple) and _has_same_items(a, b)
     if isinstance(a, tuple) and isinstance(b, tuple):
-        return len(a) == len(b) and all(map(same, a, b))
+        return len(a) == len(b) and all(map(same, a, b, strict=False))
     return a == b or (a != a and b != b)
 
 
@@ -29,7 +29,7 @@ def _has_same_items(items: tuple[Hashable, ...], other: object) -> bool:
         return has_names and all(same(pairs[str(name)], value) for name, value in other.items())
     if isinstance(other, Set):
         return len(items) == len(other) and {*map(canonical, items)} == {*map(canonical, other)}
-    return isinstance(other, list | tuple) and len(items) == len(other) and all(map(same, items, other))
+    return isinstance(other, list | tuple) and len(items) == len(other) and all(map(same, items, other, strict=False))
 
 
 def hashable(output: Any) -> Any:

@@ -12,7 +12,7 @@ because it changes nothing and so cannot exclude any continuation. Registers (mo
 """
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
-from typing import Final, TypeAlias
+from typing import Final
 
 from msgspec import Struct
 
@@ -61,7 +61,7 @@ def interleave(
         return InterleavingResult(reason=f"the model has more than {MAX_STATES} states")
 
 
-_Order: TypeAlias = "tuple[int, _Order] | None"
+type _Order = tuple[int, _Order] | None
 """A linked list of operation numbers, last one first."""
 
 
@@ -123,7 +123,7 @@ class _Search:
             if configuration in seen:
                 continue
             # `map` stops at the end of `goals`, before the states of the objects.
-            if all(map(int.__ge__, configuration, self.goals)):
+            if all(map(int.__ge__, configuration, self.goals, strict=False)):
                 return InterleavingResult(self.indexes(order))
             if len(seen) >= limit:
                 return InterleavingResult(reason=f"no order was found within {limit:,} states")
@@ -188,7 +188,7 @@ class _Search:
         return tuple(reversed_indexes[::-1])
 
 
-_Value: TypeAlias = "tuple[int, Hashable]"
+type _Value = tuple[int, Hashable]
 """(object number, value)."""
 
 

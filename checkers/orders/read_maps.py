@@ -12,7 +12,6 @@ from bisect import bisect_left
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from itertools import chain, islice
 from operator import attrgetter
-from typing import TypeAlias
 
 from splitbrain.histories.operation import Operation
 
@@ -20,7 +19,7 @@ from ..models.model import ANY, Access
 from ..time_limit import in_time
 from .versions import Versions
 
-ReadMap: TypeAlias = Mapping[int, Operation | None]
+type ReadMap = Mapping[int, Operation | None]
 """Maps the indexes of some reads to their source writes. None is the initial value."""
 
 

@@ -220,7 +220,7 @@ class _Relation:
             clock = self.clocks[number]
             clock[self.process[number]] = self.position[number] + 1
             for following in self.successors(number):
-                self.clocks[following] = list(map(max, self.clocks[following], clock))
+                self.clocks[following] = list(map(max, self.clocks[following], clock, strict=False))
 
     def _precedes(self, before: int, after: int) -> bool:
         return self.clocks[after][self.process[before]] > self.position[before]

@@ -12,7 +12,6 @@ from bisect import bisect_left
 from collections import deque
 from collections.abc import Iterator, Sequence
 from itertools import accumulate, islice, takewhile
-from typing import TypeAlias
 
 from msgspec import Struct
 
@@ -28,7 +27,7 @@ class Write(Struct, frozen=True):
     seen: int = -1
 
 
-Order: TypeAlias = Sequence[int]
+type Order = Sequence[int]
 """Indexes into a list of writes, in an order that respects real time."""
 
 
@@ -121,7 +120,7 @@ def no_older_than_one(writes: Sequence[Write]) -> Order | None:
     return placed[::-1]
 
 
-def _chain(unplaced: "_UnplacedWrites", last: int, max_length: int) -> tuple[bool, list[int] | None]:
+def _chain(unplaced: _UnplacedWrites, last: int, max_length: int) -> tuple[bool, list[int] | None]:
     """Place `last` and the writes that it forces, and remove them from `unplaced`. Return (decided, chain).
 
     The chain is in reverse order. It is None, and `unplaced` is unchanged, on a conflict (decided) or if it would

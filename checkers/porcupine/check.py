@@ -1,7 +1,5 @@
 """The entry points of the checker: input validation, partitioning and search budgets."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from math import inf

@@ -1,7 +1,5 @@
 """The configurations that a search has seen."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

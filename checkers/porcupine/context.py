@@ -1,7 +1,5 @@
 """Lets a slow step of a model see how much time is left."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from time import monotonic

@@ -1,7 +1,5 @@
 """Histories as operations with times or as events in order, and the validation of both forms."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import Enum

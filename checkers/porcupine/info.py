@@ -1,7 +1,5 @@
 """The result of a verbose check: partitions, their longest partial linearizations, and annotations."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@ Each column is an instant at which an operation or annotation begins or ends. Ti
 and are passed to the page as exact strings. An operation spans the columns from its call to its return, inclusive.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 

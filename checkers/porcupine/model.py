@@ -1,7 +1,5 @@
 """Sequential specifications: deterministic ones, and nondeterministic ones by the power-set construction."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from functools import partial

@@ -1,7 +1,5 @@
 """The longest partial linearizations that a search comes across."""
 
-from __future__ import annotations
-
 from typing import Any, NamedTuple
 
 

@@ -1,7 +1,5 @@
 """The result and statistics of a check."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import ClassVar
 

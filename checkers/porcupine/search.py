@@ -8,8 +8,6 @@ checking via P-compositionality" (Horn & Kroening, FORTE 2015). It differs in tw
 - Pending operations, which are optional, are tried only after all completed candidates have failed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any

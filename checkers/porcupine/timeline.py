@@ -1,7 +1,5 @@
 """One partition laid out for the search: the calls and returns of its operations in real-time order."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import pairwise

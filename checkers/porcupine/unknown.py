@@ -1,11 +1,7 @@
 """Runs a model's step for pending operations, whose output is unknown."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
-from typing import Any, NoReturn, TypeVar
-
-Outcome = TypeVar("Outcome")
+from typing import Any, NoReturn
 
 
 class UnknownOutput:
@@ -58,7 +54,7 @@ class UnknownOutput:
         return self._decisions[self._decision_count - 1]
 
 
-def outcomes(step: Callable[[Any, Any, Any], Outcome], state: Any, input: Any) -> Iterator[Outcome]:
+def outcomes[Outcome](step: Callable[[Any, Any, Any], Outcome], state: Any, input: Any) -> Iterator[Outcome]:
     """Yield the result of `step` for each class of unknown outputs that it distinguishes.
 
     This is a depth-first search over the results of its tests on the output. For example, a step that evaluates `output

@@ -4,8 +4,6 @@ The output is byte-for-byte deterministic. Data from the system under test is em
 text, never as HTML. The page's size is bounded, and it reports how many partitions and operations it omits.
 """
 
-from __future__ import annotations
-
 import json
 from os import PathLike
 from pathlib import Path

@@ -5,7 +5,7 @@ received since the process's last watch. Each process must receive a prefix of o
 """
 
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Final, TypeAlias
+from typing import Final
 
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
@@ -15,7 +15,7 @@ from ..models.values import format_model_value
 from ..signatures import Signature
 from ..time_limit import in_time, while_time_lasts
 
-Log: TypeAlias = list[tuple[Value, Operation]]
+type Log = list[tuple[Value, Operation]]
 """The values that one process received, each with its watch."""
 
 SIGNATURES: Final = dict.fromkeys(("write", "watch", "final-watch"), Signature())

@@ -9,7 +9,7 @@ consumer, converts the steps to the operations of logs.py, and applies the rules
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Final, Literal, TypeAlias
+from typing import Any, Final, Literal
 
 from msgspec.structs import replace
 
@@ -45,8 +45,8 @@ class _Steps(Shape):
         return isinstance(value, tuple) and all(Shape.fits(self, step) for step in value)
 
 
-_SEND: TypeAlias = Literal["send"]
-_POLL: TypeAlias = Literal["poll"]
+type _SEND = Literal["send"]
+type _POLL = Literal["poll"]
 _STEPS_SIGNATURE: Final = Signature(
     _Steps("a list of [:send log message] and [:poll]", tuple[_SEND, Any, Any], tuple[_POLL], tuple[_POLL, None]),
     Shape("a list of steps", tuple, None),

@@ -7,14 +7,14 @@ from bisect import bisect_left
 from collections import Counter
 from collections.abc import Callable, Collection, Hashable, Sequence
 from functools import partial
-from typing import Final, TypeAlias
+from typing import Final
 
 from splitbrain.histories.operation import Operation, Value
 
 from ..findings import ValueAnomaly
 from ..models.values import canonical, format_model_value
 
-Rule: TypeAlias = Callable[[Sequence[Operation]], list[ValueAnomaly]]
+type Rule = Callable[[Sequence[Operation]], list[ValueAnomaly]]
 
 MIN_EMPTY_POLLS: Final = 2
 """The number of empty polls needed to report a message as never shown. A single poll may have come too early."""

@@ -9,7 +9,7 @@ The rules, in log_rules.py, follow Jepsen's Kafka workload and part 5 of the Gos
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
@@ -22,7 +22,7 @@ from ..unread_writes import unread_writes
 from ..verdict import Verdict
 from .log_rules import COMPLETE_POLL_RULES, Rule, inconclusive_reason, is_successful_poll, unpolled_sends
 
-Entries: TypeAlias = tuple[tuple[int, Any], ...] | None
+type Entries = tuple[tuple[int, Any], ...] | None
 
 SIGNATURES: Final = {
     "send": Signature(output=INTEGER),

@@ -39,20 +39,14 @@ Terms in this package:
 - A key's *versions* count from 1, and 0 is its initial state. `Transactions.place` has the version of each step.
 """
 
-from importlib import import_module
-from typing import TYPE_CHECKING
-
 from splitbrain.histories.transactions.step_lists import are_transactions
+lazy from splitbrain.histories.transactions.columns import Transactions
 
 from .levels import EVERY, LEVELS, level_named
-
-if TYPE_CHECKING:
-    from splitbrain.histories.transactions.columns import Transactions
-
-    from .anomalies import Anomaly, Reason
-    from .checker import Isolation, isolation
-    from .steps import transactions_of
-    from .verdict import IsolationVerdict, LevelVerdict, judge
+lazy from .anomalies import Anomaly, Reason
+lazy from .checker import Isolation, isolation
+lazy from .steps import transactions_of
+lazy from .verdict import IsolationVerdict, LevelVerdict, judge
 
 __all__ = [
     "EVERY",
@@ -69,13 +63,3 @@ __all__ = [
     "level_named",
     "transactions_of",
 ]
-
-_MODULES = ("steps", "verdict", "checker", "anomalies")
-"""The modules that define the other exported names. A history without transactions needs none of them."""
-
-
-def __getattr__(name: str) -> object:
-    if name not in __all__:
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    contents = (vars(import_module(f".{module}", __name__)) for module in _MODULES)
-    return next(content[name] for content in contents if name in content)

@@ -16,7 +16,7 @@ is up. `"committed" in level` selects read uncommitted and the variants of read 
 from array import array
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cached_property
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from msgspec.structs import replace
 
@@ -42,10 +42,10 @@ from .levels import (
 )
 from .precedence import Graph
 from .violation import Violation
-
-if TYPE_CHECKING:
-    from .anomalies import Anomaly
-    from .registers import Implied, Registers
+lazy from .anomalies import Anomaly
+lazy from .monotonic_view import vanished
+lazy from .polygraph import contradiction
+lazy from .registers import Implied, Registers, implied_writes
 
 STEPS_PER_TRANSACTION: Final = 200
 """The step budget of the write order search, per transaction. Unlike a time limit, it is deterministic."""
@@ -197,8 +197,6 @@ class IsolationAnalysis:
 
     def _decide_registers(self, level: str, graph: Graph) -> None:
         """Decide the level by searching for an order of the writes whose order is not recorded."""
-        from .polygraph import contradiction
-
         if paths := contradiction(self.registers, graph, self.steps, self.spent):
             self.tangles[level] = tuple(sorted({t for path in paths for t in self._shortened(level, path)}))
             self._record_violated(level)
@@ -230,10 +228,8 @@ class IsolationAnalysis:
         return UNORDERED in self.transactions.ordered
 
     @cached_property
-    def registers(self) -> "Registers":
+    def registers(self) -> Registers:
         """The reads and writes whose order is not recorded."""
-        from .registers import Registers  # Most list histories do not need this module.
-
         return Registers(self.transactions, self.edges)
 
     def _base_holds(self, level: str) -> bool:
@@ -244,8 +240,6 @@ class IsolationAnalysis:
         return self.holds[level]
 
     def _decide_monotonic(self) -> None:
-        from .monotonic_view import vanished
-
         if not self._base_holds("read-committed"):
             self._record_violated("read-committed")
         elif anomaly := vanished(self.transactions, self.graph("read-committed")):
@@ -264,8 +258,6 @@ class IsolationAnalysis:
         previous = NO_TIMES if level == "read-atomic" else self._previous
         order = chronological(self.graph(base_level), transactions.return_)
         if self._are_registers:
-            from .registers import implied_writes
-
             # A reader that sees writer A but returns B's value implies A → B. `closed` makes seeing transitive.
             implied = implied_writes(self.registers, order, edges.reads, previous, closed=level == "causal")
             graph = self.graph(base_level)
@@ -283,7 +275,7 @@ class IsolationAnalysis:
         else:
             self._record_valid(level)
 
-    def _late_commits(self, level: str) -> "array[int] | None":
+    def _late_commits(self, level: str) -> array[int] | None:
         """Return the commit nodes that the level's graph forces past their return, or None if the graph has a cycle.
 
         An empty array means neither occurs. A level that ignores real time reuses the cached result of its real-time
@@ -367,11 +359,11 @@ class IsolationAnalysis:
         return tuple(self._shortened(level, backwards[::-1]))
 
     @cached_property
-    def _schedules(self) -> "dict[str, array[int] | None]":
+    def _schedules(self) -> dict[str, array[int] | None]:
         return {}
 
     @cached_property
-    def _previous(self) -> "array[int]":
+    def _previous(self) -> array[int]:
         """The last acknowledged transaction before each one in its process, -1 where there is none."""
         last: dict[int, int] = {}
         previous = array("i", [-1]) * len(self.transactions)

@@ -79,9 +79,9 @@ class Reason(Struct, frozen=True):
     value: Value = None
     later: Value = None
     witness: int = -1
-    via: "tuple[Reason, ...]" = ()
+    via: tuple[Reason, ...] = ()
     versions: tuple[Value, ...] = ()
-    rivals: "tuple[tuple[Reason, ...], ...]" = ()
+    rivals: tuple[tuple[Reason, ...], ...] = ()
 
 
 class Anomaly(Struct, frozen=True):

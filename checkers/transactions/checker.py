@@ -38,6 +38,10 @@ from .levels import (
 )
 from .steps import operations_at, signatures_in, transactions_of, with_open_reads
 from .verdict import IsolationVerdict, LevelVerdict, judge
+lazy from ..linearizability import linearizable
+lazy from ..models.multi_register import multi_register
+lazy from .evidence import evidence_of
+lazy from .unknown_outcomes import cases, with_seen_commits
 
 _NO_TIMES_REASON: Final = "the history has no times"
 _TIMEOUT_REASON: Final = "the time ran out before all transactions were read"
@@ -100,8 +104,6 @@ class Isolation:
         yield verdict
 
         if result.levels[checkable.level].anomaly:
-            from .evidence import evidence_of
-
             yield replace(verdict, evidence=evidence_of(result, checkable.level, history))
 
     def _without_times(self, verdict: Verdict) -> Verdict:
@@ -141,8 +143,6 @@ class Isolation:
             transactions = transactions_of(history)
         if not transactions.unsure or self.level == UNCOMMITTED:
             return self._decide(history, transactions, clock)
-        from .unknown_outcomes import cases, with_seen_commits
-
         history, transactions = with_seen_commits(history, transactions)
         result, verdict = self._decide(history, transactions, clock)
         if verdict.validity is not Validity.VALID:
@@ -266,9 +266,6 @@ def _by_linearizability(history: History, undecided: IsolationVerdict, level: st
 
     Return None if the search does not apply, or says nothing about the level.
     """
-    from ..linearizability import linearizable
-    from ..models.multi_register import multi_register
-
     transactions = undecided.transactions
     if transactions.expanded:  # The model knows neither deletes nor scans.
         return None

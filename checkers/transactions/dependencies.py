@@ -36,11 +36,11 @@ from splitbrain.histories.transactions.problems import Problem
 class Edges(Struct, frozen=True):
     """Directed edges, as parallel arrays of nodes."""
 
-    source: "array[int]"
-    target: "array[int]"
+    source: array[int]
+    target: array[int]
 
     @classmethod
-    def of(cls, pairs: Collection[tuple[int, int]]) -> "Edges":
+    def of(cls, pairs: Collection[tuple[int, int]]) -> Edges:
         return cls(array("i", [a for a, _ in pairs]), array("i", [b for _, b in pairs]))
 
     def __len__(self) -> int:
@@ -62,11 +62,11 @@ class Dependencies(Struct, frozen=True):
     """
 
     nodes: int
-    happened: "array[int]"
+    happened: array[int]
     writes: Edges
     reads: Edges
     overwrites: Edges
-    problems: "array[int]"
+    problems: array[int]
     unread: Sequence[Sequence[int]]
 
 
@@ -276,13 +276,13 @@ class _DependencyFinder:
         return node_count
 
 
-def _sorted(problems: "array[int]") -> "array[int]":
+def _sorted(problems: array[int]) -> array[int]:
     """The problems by kind, then by transaction."""
     triples = sorted(zip(problems[::3], problems[1::3], problems[2::3], strict=True))
     return array("i", [number for triple in triples for number in triple])
 
 
-def _happened(transactions: Transactions) -> "array[int]":
+def _happened(transactions: Transactions) -> array[int]:
     """Mark the transactions that took effect: the acknowledged ones, and indeterminate ones whose writes were read."""
     happened = array("B", [outcome == OK for outcome in transactions.outcome])
     if INFO not in transactions.outcome:

@@ -3,7 +3,6 @@
 from collections import defaultdict
 from collections.abc import Iterator
 from itertools import pairwise
-from typing import TypeAlias
 
 import networkx as nx
 
@@ -18,11 +17,11 @@ from .kernel import dependencies
 from .registers import Registers
 from .steps import transactions_of
 
-_Edge: TypeAlias = tuple[int, int, str, int]
+type _Edge = tuple[int, int, str, int]
 """Two transactions, the kind of their dependency, and the number of its key."""
 
 
-def dependency_graph(history: History) -> "nx.MultiDiGraph[int]":
+def dependency_graph(history: History) -> nx.MultiDiGraph[int]:
     """The transactions that took effect, with their `ww`, `wr` and `rw` dependencies (Adya 1999).
 
     A node is the index of a transaction in the history, and has its `process`, `outcome` and `steps`. Two nodes have at

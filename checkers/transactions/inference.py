@@ -17,7 +17,6 @@ write order (k, a, b) says that a wrote key k before b. `graph.call` is empty if
 
 from collections.abc import Callable, Collection, Iterator, Sequence
 from itertools import pairwise, permutations
-from typing import TypeAlias
 
 from msgspec import Struct
 
@@ -70,7 +69,7 @@ class _Miss(Struct, frozen=True):
 
 
 # `trees[a][b]` is the node before b on a shortest path from a, so `b in trees[a]` means that a reaches b.
-_Trees: TypeAlias = dict[int, dict[int, int]]
+type _Trees = dict[int, dict[int, int]]
 
 
 class _Inference:

@@ -44,7 +44,7 @@ def dependencies(transactions: Transactions) -> Dependencies:
     )
 
 
-def schedule(graph: Graph) -> "array[int] | None":
+def schedule(graph: Graph) -> array[int] | None:
     """Return the commit nodes that are forced past their transaction's return, or None if there is a cycle."""
     if not NATIVE:
         return precedence.schedule(graph)
@@ -52,7 +52,7 @@ def schedule(graph: Graph) -> "array[int] | None":
     return None if late is None else _to_array(late)
 
 
-def short_cycle(graph: Graph) -> "array[int]":
+def short_cycle(graph: Graph) -> array[int]:
     """A short cycle; empty if there is none."""
     return (
         _to_array(_transactions.cycle(_graph_arguments(graph), precedence.MAX_STEPS))
@@ -61,14 +61,14 @@ def short_cycle(graph: Graph) -> "array[int]":
     )
 
 
-def overtaking(graph: Graph, late: "array[int]") -> "array[int]":
+def overtaking(graph: Graph, late: array[int]) -> array[int]:
     """Return a short path that contradicts real time: its last transaction returned before its first was called."""
     if not NATIVE:
         return precedence.overtaking(graph, late)
     return _to_array(_transactions.overtaking(_graph_arguments(graph), late, precedence.MAX_STEPS))
 
 
-def chronological(graph: Graph, return_: "array[int]") -> "array[int]":
+def chronological(graph: Graph, return_: array[int]) -> array[int]:
     """Sort the transactions topologically by the acyclic `before` edges, staying close to return order."""
     if not NATIVE:
         return precedence.chronological(graph, return_)
@@ -76,8 +76,8 @@ def chronological(graph: Graph, return_: "array[int]") -> "array[int]":
 
 
 def missed(
-    transactions: Transactions, found: Dependencies, order: "array[int]", previous: "array[int]", *, closed: bool
-) -> "array[int]":
+    transactions: Transactions, found: Dependencies, order: array[int], previous: array[int], *, closed: bool
+) -> array[int]:
     """Return a path in which each transaction sees the previous one, but the last misses a write of the first.
 
     The path is empty if there is no violation. Raise TooLongError at the step limit.
@@ -109,5 +109,5 @@ def _graph_arguments(graph: Graph) -> tuple[Any, ...]:
     return graph.transactions, graph.nodes, graph.split, graph.call, graph.return_, flat
 
 
-def _to_array(column: bytes) -> "array[int]":
+def _to_array(column: bytes) -> array[int]:
     return array("i", column)

@@ -62,9 +62,9 @@ class _Proof:
 
     guesses: frozenset[int]
     path: list[int] = field(default_factory=list)
-    premises: "list[_Proof]" = field(default_factory=list)
+    premises: list[_Proof] = field(default_factory=list)
 
-    def parts(self) -> "list[_Proof]":
+    def parts(self) -> list[_Proof]:
         """Return this proof and all its direct and indirect premises."""
         parts, seen = [self], {self}
         for part in parts:  # The loop extends the list.
@@ -102,7 +102,7 @@ class _Search:
         """For each guess, its own write order and then the ones that follow from it."""
         self.guess_numbers = count()
 
-    def conflicts(self) -> "list[WriteOrder | _Unexplained]":
+    def conflicts(self) -> list[WriteOrder | _Unexplained]:
         """Return consecutive writers whose edges point backwards, and unexplained open reads, earliest first."""
         position, commit = self.order.position, self.commit
         conflicts: list[WriteOrder | _Unexplained] = []

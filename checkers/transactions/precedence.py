@@ -39,8 +39,8 @@ class Graph(Struct, frozen=True):
     before: Sequence[Edges]
     overwrites: Edges
     split: bool = False
-    call: "array[int]" = array("i")
-    return_: "array[int]" = array("i")
+    call: array[int] = array("i")
+    return_: array[int] = array("i")
 
     @property
     def commit(self) -> int:
@@ -94,7 +94,7 @@ def add_time(graph: Graph, after: list[list[int]]) -> None:
         after[t + commit].append(time_node)
 
 
-def schedule(graph: Graph) -> "array[int] | None":
+def schedule(graph: Graph) -> array[int] | None:
     """Schedule each node as early as possible, and return the commit nodes that still miss their return time.
 
     Return None if there is a cycle. A valid order exists if and only if the result is an empty array.
@@ -134,12 +134,12 @@ def schedule(graph: Graph) -> "array[int] | None":
     )
 
 
-def cycle(graph: Graph) -> "array[int]":
+def cycle(graph: Graph) -> array[int]:
     """A short cycle: the shortest, unless finding it takes more than MAX_STEPS. Empty if there is none."""
     return array("i", shortest_cycle(successors(graph), MAX_STEPS))
 
 
-def overtaking(graph: Graph, late: Sequence[int]) -> "array[int]":
+def overtaking(graph: Graph, late: Sequence[int]) -> array[int]:
     """Return a short path that contradicts real time: its last transaction returned before its first was called.
 
     `late` is the result of `schedule`. The path is the shortest, unless finding that exceeds the step limit.
@@ -182,7 +182,7 @@ def overtaking(graph: Graph, late: Sequence[int]) -> "array[int]":
     return array("i", best)
 
 
-def chronological(graph: Graph, return_: Sequence[int]) -> "array[int]":
+def chronological(graph: Graph, return_: Sequence[int]) -> array[int]:
     """Sort the transactions topologically by the acyclic `before` edges, staying close to return order."""
     predecessors: list[list[int]] = [[] for _ in range(graph.transactions)]
     for edges in graph.before:

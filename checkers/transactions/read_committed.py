@@ -11,7 +11,7 @@ steps. In its input, a final read names a server instead of a value.
 from collections import defaultdict, deque
 from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass
-from typing import Any, Literal, TypeAlias, cast
+from typing import Any, Literal, cast
 
 from msgspec.structs import replace
 
@@ -35,7 +35,7 @@ from .kernel import short_cycle
 from .steps import transactions_of
 from .verdict import judge
 
-Step: TypeAlias = tuple[str, Value, Value]
+type Step = tuple[str, Value, Value]
 
 LEVEL = "read-committed"
 REQUEST = Shape(

@@ -6,7 +6,6 @@ element must have been appended, and the longest read gives the order of the com
 
 from collections import Counter
 from collections.abc import Hashable, Iterator, Sequence
-from typing import TypeAlias
 
 from msgspec.structs import replace
 
@@ -18,7 +17,7 @@ from ..models.values import canonical
 from ..time_limit import in_time
 from .steps import history_with, transactions_of
 
-_Read: TypeAlias = tuple[int, int, tuple[Value, ...]]
+type _Read = tuple[int, int, tuple[Value, ...]]
 """A transaction, the position of a step in it, and the elements that this step read."""
 
 

@@ -6,10 +6,10 @@ choice between 1 → 0 and 2 → 0 is refuted, because both close a cycle. Bit b
 
 from collections.abc import Callable, Iterable, Sequence
 from itertools import islice
-from typing import Final, TypeAlias
+from typing import Final
 
-Edges: TypeAlias = Sequence[tuple[int, int]]
-Choice: TypeAlias = tuple[Edges, ...]
+type Edges = Sequence[tuple[int, int]]
+type Choice = tuple[Edges, ...]
 """Alternative sets of edges, called sides. All edges of at least one side must hold."""
 
 MAX_STEPS: Final = 300_000

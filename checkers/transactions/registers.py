@@ -12,7 +12,7 @@ from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from functools import cached_property
 from itertools import pairwise, product
-from typing import Final, TypeAlias
+from typing import Final
 
 from msgspec import Struct
 
@@ -24,8 +24,8 @@ from ..time_limit import count_steps, in_time
 from .dependencies import Dependencies, Edges
 from .versions import rank
 
-Edge: TypeAlias = tuple[int, int]
-WriteOrder: TypeAlias = tuple[int, int, int]
+type Edge = tuple[int, int]
+type WriteOrder = tuple[int, int, int]
 """A key, a transaction that wrote it, and another that wrote it later."""
 
 WRITERS_PER_PASS: Final = 4096

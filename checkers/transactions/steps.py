@@ -12,7 +12,7 @@ into `columns.values`. An *open read* is one that several writes could explain.
 from array import array
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, cast
+from typing import Any, Final, cast
 
 from msgspec.structs import replace
 
@@ -37,14 +37,14 @@ from splitbrain.histories.transactions.columns import (
 )
 from splitbrain.histories.transactions.open_reads import AmbiguousRead
 from splitbrain.histories.transactions.step_lists import QUERIES, STEPS, are_steps, has_lazy_steps
+lazy from splitbrain.histories.transactions.assembly import Assembly
+lazy from splitbrain.histories.transactions.reader import from_columns
 
 from ..models.values import canonical, format_model_value
 from ..signatures import Shape, Signature, Signatures
 from ..ties import overlapping_positions
 from ..time_limit import in_time, time_limit
-
-if TYPE_CHECKING:
-    from splitbrain.histories.transactions.assembly import Assembly
+lazy from .expansion import Expansion
 
 NULL: Final = "<null>"
 """Stands for null where keys start with another value, because None always means the initial value."""
@@ -91,8 +91,6 @@ def _assembled_natively(history: History) -> Transactions | None:
     """Return the result of `_assembled` if the loader left the steps undecoded and they are plain, or else None."""
     if history.initial is not None or not has_lazy_steps(history) or not history.is_whole:
         return None
-    from splitbrain.histories.transactions.reader import from_columns
-
     columns = history.columns
     calls, returns = overlapping_positions(columns) if history.coarse else (columns.call, columns.return_)
     transactions = from_columns(columns, array("i", calls), array("i", returns))
@@ -105,9 +103,6 @@ def _assembled_natively(history: History) -> Transactions | None:
 
 def _assembled(history: History, *, phantoms: bool, expanded: bool = False) -> Transactions:
     """Build the columns. With `phantoms`, scans also read absent keys. `expanded` forces the use of expansion.py."""
-    # Imported here, because every check loads steps.py.
-    from splitbrain.histories.transactions.assembly import Assembly
-
     columns = history.columns
     # Select the transactions. If there are none, keep all rows: their responses may have the steps.
     txn_name_ids = {number for number in set(columns.f) if columns.values[number] == "txn"}
@@ -189,7 +184,7 @@ def history_with(transactions: Transactions, steps_of: Callable[[int], Any]) -> 
     return History().with_operations(map(operation, in_time(range(len(transactions)))))
 
 
-def _in_response_order(assembly: "Assembly") -> list[int]:
+def _in_response_order(assembly: Assembly) -> list[int]:
     """Return the committed transactions in response order, followed by all others."""
     ok = [t for t, outcome in enumerate(assembly.outcome) if outcome == OK]
     ok.sort(key=assembly.return_.__getitem__)
@@ -220,8 +215,6 @@ class _Reader:
         self.expanded = expanded or not self.kinds.isdisjoint((DELETE, SCAN, EXISTS, IF_EMPTY))
         self.unsure = [t for t, row in enumerate(rows) if columns.outcome[row] == INFO and self._has_read(t, row)]
         if self.expanded:
-            from .expansion import Expansion
-
             outcomes = [columns.outcome[row] for row in rows]
             expansion = Expansion(self.steps, outcomes, rows, self.initial, phantoms=phantoms)
             self.steps, self.omitted = expansion.steps, self.omitted or expansion.omitted

@@ -12,7 +12,7 @@ left out, for the reason in `transactions.omitted`. Three cases need a further a
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import cache, cached_property
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -39,9 +39,11 @@ from .levels import (
 )
 from .read_uncommitted import orders_only
 from .violation import Violation
-
-if TYPE_CHECKING:
-    from .anomalies import Anomaly, Reason
+lazy from .ambiguous_reads import Cases
+lazy from .anomalies import Anomaly, Reason, anomaly_in, anomaly_of
+lazy from .inference import inferred_cycle
+lazy from .messages import Explanation
+lazy from .verification import is_confirmed
 
 TOO_MANY_CASES: Final = "several writes would explain some reads, and there are too many cases to try"
 
@@ -52,7 +54,7 @@ class LevelVerdict(Struct, frozen=True):
     level: str
     validity: Validity
     reason: str = ""
-    anomaly: "Anomaly | None" = None
+    anomaly: Anomaly | None = None
 
     @property
     def clause(self) -> str:
@@ -67,7 +69,7 @@ class IsolationVerdict(Struct, frozen=True, dict=True):
 
     transactions: Transactions
     levels: Mapping[str, LevelVerdict]
-    further: "tuple[Anomaly, ...]" = ()
+    further: tuple[Anomaly, ...] = ()
     """Anomalies in addition to the first one of each level."""
 
     @property
@@ -101,7 +103,7 @@ class IsolationVerdict(Struct, frozen=True, dict=True):
         return [each.clause for each in first if each]
 
     @cached_property
-    def anomalies(self) -> "Mapping[str, Anomaly]":
+    def anomalies(self) -> Mapping[str, Anomaly]:
         """One anomaly per name, starting with the violations of the weakest levels."""
         by_name: dict[str, Anomaly] = {}
         for each in (*(level.anomaly for level in self.levels.values()), *self.further):
@@ -113,8 +115,6 @@ class IsolationVerdict(Struct, frozen=True, dict=True):
         """Return lines of text that explain each anomaly."""
         if not self.anomalies:
             return ()
-        from .messages import Explanation
-
         lines: list[str] = []
         for anomaly in self.anomalies.values():
             explanation = Explanation(self.transactions, anomaly)
@@ -198,7 +198,7 @@ def _check_levels(
     analysis.check(levels, needed)
 
     @cache
-    def anomaly(level: str) -> "Anomaly | None":
+    def anomaly(level: str) -> Anomaly | None:
         with suppress(TooLongError):
             return _confirmed(analysis, level, analysis.violation_of(level))
         return None
@@ -233,8 +233,6 @@ def _check_levels(
 
 def _by_cases(transactions: Transactions, levels: Sequence[str], spent: Callable[[], bool]) -> dict[str, LevelVerdict]:
     """Decide the levels that hold for some assignment of writers to open reads, or that all assignments violate."""
-    from .ambiguous_reads import Cases
-
     cases = Cases(transactions)
     decided: dict[str, LevelVerdict] = {}
     violations: dict[str, list[Anomaly | None]] = {level: [] for level in levels}
@@ -258,12 +256,8 @@ def _by_cases(transactions: Transactions, levels: Sequence[str], spent: Callable
     return decided
 
 
-def _confirmed(analysis: IsolationAnalysis, level: str, violation: Violation) -> "Anomaly | None":
+def _confirmed(analysis: IsolationAnalysis, level: str, violation: Violation) -> Anomaly | None:
     """Return the violation as a named anomaly, or None if the independent check does not confirm it."""
-    from .anomalies import anomaly_in, anomaly_of  # a valid history does not need these modules
-    from .inference import inferred_cycle
-    from .verification import is_confirmed
-
     transactions, tangle, spent = analysis.transactions, violation.tangle, analysis.spent
     cycle: tuple[Reason, ...] = ()
     # A tangle is a set of transactions that no write order explains. Report a single cycle instead, if there is one.

@@ -4,14 +4,12 @@ It refers to transactions by number. `anomalies.py:anomaly_of` turns it into a n
 """
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
 from splitbrain.histories.transactions.problems import Problem
 
-if TYPE_CHECKING:
-    from .anomalies import Anomaly
+lazy from .anomalies import Anomaly
 
 
 class Violation(Struct, frozen=True):
@@ -35,5 +33,5 @@ class Violation(Struct, frozen=True):
     """
     tangle: tuple[int, ...] = ()  # Transactions that violate `level` in every order of their writes.
     level: str = ""
-    anomaly: "Anomaly | None" = None
+    anomaly: Anomaly | None = None
     """The anomaly, if the search has named it itself."""

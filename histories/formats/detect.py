@@ -7,7 +7,8 @@
 import re
 from contextlib import suppress
 from itertools import chain, islice
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import Any, Final
+lazy from json import JSONDecoder
 
 import msgspec
 
@@ -18,9 +19,13 @@ from .. import archives
 from ..field_mapping import OWN_MODEL, Options
 from ..history import History
 from .parsers.lines import EXAMPLE_RECORD, UNDECODABLE
-
-if TYPE_CHECKING:
-    from .rows.table import Table
+lazy from . import etcd
+lazy from .jepsen import history, log
+lazy from .jepsen.log import LINE
+lazy from .known_formats import read_natively
+lazy from .parsers.records import Records, are_operations, fields_of, head_records
+lazy from .parsers.yaml_lists import is_yaml, may_be_flow
+lazy from .rows.table import Table
 
 FORMATS: Final = ("splitbrain", "paired", "events", "elle", "jepsen", "jepsen-log", "etcd")
 """The formats that are known exactly. Every other file with records has the format `records`."""
@@ -28,7 +33,7 @@ FORMATS: Final = ("splitbrain", "paired", "events", "elle", "jepsen", "jepsen-lo
 HEAD_BYTES: Final = 1 << 16
 """How many bytes at the beginning are looked at, beyond the first line."""
 
-Spellings: TypeAlias = dict[int, dict[str, str]]
+type Spellings = dict[int, dict[str, str]]
 """Line -> field -> the original text of a cell, such as `1.10`, for records that were converted to JSON Lines."""
 
 _JEPSEN_MESSAGE: Final = r"\b(?:INFO|WARN|ERROR)\s[^\n]{0,100}\sjepsen\.(?:core|cli|db)[: ]"
@@ -42,8 +47,6 @@ def require_format(name: str) -> None:
 
 def plain_history(data: bytes, format: str, options: Options) -> History | None:
     """Read a known format natively. Return None if that is not possible, or if the options change its field mapping."""
-    from .known_formats import read_natively
-
     # `OWN_MODEL` is present if the file is read for a custom model.
     return None if OWN_MODEL in options or maps_fields(options) else read_natively(data, format)
 
@@ -62,7 +65,7 @@ def records_in(
     native: bool = True,
     allow_fixed_mapping: bool = True,
     spellings: Spellings | None = None,
-) -> "History | Table":
+) -> History | Table:
     """Parse a third-party file into a `Table` of records. Raises `HistoryError`.
 
     With `allow_fixed_mapping`, return a `History` directly if the format's fixed field mapping applies.
@@ -74,15 +77,9 @@ def records_in(
     if format == "jepsen-log" and not has_fixed_mapping:
         raise UsageError(f"{spelled('fields')} does not apply to a Jepsen log, which has no named fields")
     if format.startswith("jepsen"):
-        from .jepsen import history, log
-
         if format == "jepsen":
             return history.read(path, data, has_fixed_mapping, options)
         return log.read(path, data, for_own_model=for_own_model)
-    from . import etcd
-    from .parsers.records import Records
-    from .rows.table import Table
-
     source = Records(path, data)
     source.spellings.update(spellings or {})
     records = source.with_whole_values() if for_own_model else iter(source)
@@ -115,10 +112,6 @@ def detect(path: str, data: bytes) -> str:
                 "this is a Jepsen results file, not a history: check its history.edn instead", path, line_number
             )
         return "jepsen"
-    from .jepsen.log import LINE
-    from .parsers.records import Records, are_operations, fields_of, head_records
-    from .parsers.yaml_lists import is_yaml, may_be_flow
-
     if is_yaml(text) or may_be_flow(text):
         return "records"
     if not first and any(map(LINE.search, re.findall(r"(?m)^.*:(?:invoke|ok|fail|info)\s.*", text))):
@@ -155,8 +148,6 @@ def has_operations(path: str, data: bytes) -> bool:
         return re.search(rb"\s:(?:invoke|ok|fail|info)\s", data.lstrip()[:HEAD_BYTES]) is not None
     if format != "records":
         return True
-    from .parsers.records import are_operations, head_records
-
     return are_operations(head_records(data))
 
 
@@ -173,8 +164,6 @@ def first_object(data: bytes) -> dict[str, Any]:
     with suppress(*UNDECODABLE):
         if not line.startswith(b"["):
             return msgspec.json.decode(line, type=dict)
-        from json import JSONDecoder  # slow to load
-
         found = JSONDecoder().raw_decode(data.lstrip()[1:HEAD_BYTES].decode(errors="replace").lstrip())[0]
         return found if isinstance(found, dict) else {}
     return {}

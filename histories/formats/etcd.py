@@ -15,7 +15,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping
 from functools import reduce
 from itertools import accumulate, zip_longest
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from splitbrain.errors import HistoryError
 
@@ -25,7 +25,7 @@ from .parsers.lines import Record
 from .parsers.records import Records
 from .rows.table import Table
 
-Step: TypeAlias = list[Any]
+type Step = list[Any]
 """`["r", key, value]` or `["w", key, value]`."""
 
 REVISION: Final = "the revision"

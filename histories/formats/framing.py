@@ -18,6 +18,8 @@ from splitbrain.errors import HistoryError
 from ..history import History
 from .detect import is_edn
 from .parsers.lines import UNDECODABLE, Source
+lazy from .parsers import logs
+lazy from .parsers.records import HEAD_RECORD_COUNT, Records, has_prose
 
 _MAX_FOOTER_BYTES: Final = 1 << 20
 
@@ -47,9 +49,6 @@ def _before_footer(path: str, data: bytes) -> Frame | None:
     start = data.find(b"\n", last_record + 1) + 1
     if last_record < 0 or not start or not data[start:].strip():
         return None
-    from .parsers import logs
-    from .parsers.records import has_prose
-
     source = Source(path, data[start:])
     first_line = data.count(b"\n", 0, start) + 1
     if not has_prose(b"\n" + source.data) or [*logs.records(source, source.text(), logs.LOGGED, first_line)]:
@@ -64,8 +63,6 @@ def _inside_wrapper(data: bytes) -> Frame | None:
             largest = max(msgspec.json.decode(largest, type=dict[str, Raw]).values(), key=len)
     except UNDECODABLE:
         return None
-    from .parsers.records import HEAD_RECORD_COUNT, Records
-
     # With a shortened list, the wrapper must yield just that list. It may also hold initial values, or other lists.
     array = bytes(largest)
     start = data.find(array)

@@ -16,7 +16,7 @@ from array import array
 from collections.abc import Container, Iterable, Sequence
 from contextlib import suppress
 from itertools import chain, compress, count
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 import msgspec
 from msgspec.structs import replace
@@ -38,9 +38,13 @@ from .rows import plain
 from .rows.lazy_values import lazily_decoded
 from .rows.numbering import recoded
 from .vocabulary import NEMESIS, READ_OPS, UNITS, operation
-
-if TYPE_CHECKING:
-    from .rows.table import Table
+lazy from .jepsen import nemesis, value_conventions
+lazy from .mapping.layout import functions_of
+lazy from .mapping.operations import operations_of
+lazy from .parsers import edn, forms
+lazy from .parsers.forms import key_of, text_of
+lazy from .parsers.times import unit_between
+lazy from .rows.table import Table
 
 _JEPSEN: Final = {"client": "process", "type": "type", "f": "f", "key": "key", "value": "value"}
 _PAIRED: Final = {"client": "client", "f": "op", "input": "in", "output": "out", "call": "call", "return": "return"}
@@ -62,11 +66,8 @@ def fixed_mapping(format: str, records: int, unused: Iterable[str] = ()) -> Fiel
     return FieldMapping(format, {**fields, "none": tuple(unused)}, records=records)
 
 
-def history_of(table: "Table", unused: Iterable[str] = (), *, for_own_model: bool = False) -> History:
+def history_of(table: Table, unused: Iterable[str] = (), *, for_own_model: bool = False) -> History:
     """The history in records of a known format. Raises `HistoryError`."""
-    from .mapping.layout import functions_of  # plain files need neither
-    from .mapping.operations import operations_of
-
     reported_mapping = fixed_mapping(table.format, len(table.lines), unused)
     named = {**reported_mapping.fields, **{name: (name,) for name in ("index", "node", "error", "stated")}}
     fields = {meaning: names for meaning, names in named.items() if meaning != "none" and names[0] in table}
@@ -209,8 +210,6 @@ def _from_json_lines(native_result: Any, data: bytes, format: str) -> tuple[Hist
         history = History.from_columns(columns, (), warnings, coarse=bool(coarse))
         history = history.with_labels(labels).with_source(process_splits=splits)
         return history, fixed_mapping(format, len(columns))
-    from .jepsen import nemesis, value_conventions
-
     lines = [_fault(line, line.get("t"), unit_ns) for line in map(msgspec.json.decode, nemesis_lines)]
     raw_history = History.from_columns(columns, nemesis.faults(lines, once=True), warnings)
     history = value_conventions.apply_conventions(raw_history, (), True)
@@ -231,8 +230,6 @@ def _fault(line: Record, time: Any, unit_ns: int = 1) -> tuple[str, Any, int]:
 
 def _in_nanoseconds(columns: Columns, event_count: int) -> tuple[Columns, int]:
     """Convert times to nanoseconds, and also return their original unit. The first time must be the earliest."""
-    from .parsers.times import unit_between
-
     unit = UNITS[unit_between(columns.invoked[0], max(columns.invoked[-1], max(columns.completed)), event_count)]
     times = {name: getattr(columns, name) for name in ("invoked", "completed") if unit > 1}
     scaled = {name: array("q", [t if t == NO_TIME else t * unit for t in column]) for name, column in times.items()}
@@ -266,9 +263,6 @@ class _NativeJepsen(NamedTuple):
 
 def _from_jepsen(native_result: Any, data: bytes, format: str) -> tuple[History, FieldMapping] | None:
     """Convert the native result for a `jepsen` or `elle` file. Return None if Python must read it instead."""
-    from .jepsen import nemesis, value_conventions
-    from .parsers import edn, forms
-
     result = _NativeJepsen(*native_result)
     columns = plain.to_columns(result.columns)
     values = [*columns.values]
@@ -309,8 +303,6 @@ def _normalized(columns: Columns, after_unknown: Sequence[int]) -> Columns:
         raise HistoryError("the native reader does not support unnamed operations or lock holders")
     if plain.has_texts(columns) and all(type(columns.values[key]) in (int, str) for key in distinct(columns.key) - {0}):
         return columns
-    from .parsers.forms import key_of, text_of
-
     for name in ("node", "error"):
         columns = recoded(columns, name, lambda value: value if value is None else text_of(value))
     return recoded(columns, "key", key_of)

@@ -17,6 +17,9 @@ from msgspec import Struct
 from ..history import History
 from .detect import is_edn
 from .parsers.lines import CUT_OFF, Record, complete_fields
+lazy from .field_names import fields_suggesting
+lazy from .parsers.records import head_records
+lazy from .parsers.yaml_lists import is_yaml
 
 _SAMPLE_BYTES: Final = 1 << 12
 """The length of the text at each end of the file with which the last line is compared."""
@@ -94,8 +97,6 @@ def ends_with_latest_time(data: bytes, line: OpenLine, history: History) -> bool
 
 def _parsed(data: bytes, start: int, text: bytes) -> tuple[list[Record], Record]:
     """Return the file's first records, and the record that `text` would be after them, or {}."""
-    from .parsers.records import head_records
-
     head = b"".join(data[: min(start, _SAMPLE_BYTES)].splitlines(keepends=True)[:10])
     head = head[: max(head.rfind(b"\n"), head.rfind(b"\r")) + 1]
     earlier = head_records(head)
@@ -175,8 +176,6 @@ def _early_end(data: bytes, start: int) -> str:
 
     The reader would reject that too, but only the slow one says why.
     """
-    from .field_names import fields_suggesting
-
     earlier, record = _parsed(data, start, data[start:].rstrip(b"."))
     for call, end in product(fields_suggesting("call", record), fields_suggesting("return", [*record][-1:])):
         times: list[tuple[Any, Any]] = [(each.get(call), each.get(end)) for each in (record, *earlier)]
@@ -189,8 +188,6 @@ def _early_end(data: bytes, start: int) -> str:
 
 def _record_start(data: bytes, line_start: int) -> int:
     """Return the offset of the record that has this line. Only a record of YAML begins on an earlier line."""
-    from .parsers.yaml_lists import is_yaml
-
     if not is_yaml(data[:_SAMPLE_BYTES].decode(errors="ignore")):
         return line_start
     first_item = re.search(rb"(?m)^( *-)\s+\w+:", data)

@@ -196,7 +196,7 @@ class Assembly:
             open=self.open,
         )
 
-    def _resolve_appends(self, key_offsets: "array[int]", writers: "array[int]") -> None:
+    def _resolve_appends(self, key_offsets: array[int], writers: array[int]) -> None:
         """Find each append's position in its list, and record it as that version's writer."""
         positions_by_key: list[dict[Hashable, int]] = []
         for k, elements in enumerate(self.values_by_key if self.appends else ()):
@@ -224,7 +224,7 @@ class Assembly:
                 self._find_duplicates(k, positions, key_offsets[k], writers)
 
     def _find_duplicates(
-        self, k: int, last_positions: Mapping[Hashable, int], key_offset: int, writers: "array[int]"
+        self, k: int, last_positions: Mapping[Hashable, int], key_offset: int, writers: array[int]
     ) -> None:
         """Handle elements that occur twice in a list: an anomaly if appended once, and ambiguous if appended twice."""
         for position, element in enumerate(self.values_by_key[k], 1):
@@ -236,14 +236,14 @@ class Assembly:
                     AMBIGUOUS if writers[key_offset + last - 1] != UNWRITTEN else UNWRITTEN
                 )
 
-    def _resolve_writes(self, key_offsets: "array[int]", writers: "array[int]") -> None:
+    def _resolve_writes(self, key_offsets: array[int], writers: array[int]) -> None:
         for t in self.standing:
             for step in range(self.first[t], self.last[t]):
                 k = self.key[step]
                 if self.version_numbers[k] is not None and self.kind[step] == WRITE:
                     self._record_writer(key_offsets[k] + self.step_version[step] - 1, t, step, writers)
 
-    def _record_writer(self, writer_index: int, t: int, step: int, writers: "array[int]") -> None:
+    def _record_writer(self, writer_index: int, t: int, step: int, writers: array[int]) -> None:
         """Record a version's writer. It is ambiguous if more than one of its writes did not fail."""
         previous_writer = writers[writer_index]
         if previous_writer == UNWRITTEN or (previous_writer >= 0 and self.outcome[previous_writer] == FAIL):

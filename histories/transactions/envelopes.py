@@ -30,19 +30,17 @@ class Envelopes(msgspec.Struct, frozen=True):
     are used as times.
     """
 
-    invoked: "array[int]"
-    completed: "array[int]"
-    node: "array[int]"
-    error: "array[int]"
+    invoked: array[int]
+    completed: array[int]
+    node: array[int]
+    error: array[int]
     texts: Sequence[Value]
     asked: Callable[[int], Value]
     answered: Callable[[int], Value]
     nemesis: tuple[NemesisEvent, ...]
     has_times: bool
 
-    def columns(
-        self, process: "array[int]", outcome: "array[int]", call: "array[int]", return_: "array[int]"
-    ) -> Columns:
+    def columns(self, process: array[int], outcome: array[int], call: array[int], return_: array[int]) -> Columns:
         """Combine the envelopes with these transaction columns into `Columns` with lazily decoded values."""
         size = len(process)
         first = TXN + len(self.texts)  # The index of the first input in `_Values`.
@@ -71,7 +69,7 @@ def envelopes_in_text(notation: str, data: bytes, columns: Sequence[bytes], *, h
     invoked, completed, node, error, *spans = columns
     inputs, outputs, texts, others = (array("q", raw) for raw in spans)  # Flat (begin, end) offsets into `data`.
 
-    def value(span: "array[int]", index: int) -> Value:
+    def value(span: array[int], index: int) -> Value:
         text = data[span[2 * index] : span[2 * index + 1]]
         if notation != "edn":
             return to_value(msgspec.json.decode(text)) if text else None
@@ -107,7 +105,7 @@ def _nemesis(notation: str, lines: Sequence[bytes]) -> tuple[NemesisEvent, ...]:
     return history.nemesis
 
 
-def _after_txn(column: "array[int]") -> "array[int]":
+def _after_txn(column: array[int]) -> array[int]:
     """Convert indices into `texts` to indices into `_Values`, where `txn` precedes the texts."""
     return array("i", [number and TXN + number for number in column]) if any(column) else column
 
@@ -126,7 +124,7 @@ class _Values(Sequence[Value]):
     def __getitem__(self, number: int) -> Value: ...
     @overload
     def __getitem__(self, number: slice) -> Sequence[Value]: ...
-    def __getitem__(self, number: int | slice) -> "Value | Sequence[Value]":
+    def __getitem__(self, number: int | slice) -> Value | Sequence[Value]:
         if isinstance(number, slice):
             return [self[index] for index in range(*number.indices(len(self)))]
         if number < len(self.known):

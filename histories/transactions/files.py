@@ -20,6 +20,12 @@ from ..labels import Labels
 from ..operation import Operation, Outcome
 from ..source import Source
 from .columns import Transactions
+lazy from . import reader
+lazy from .adya_inserts import as_transactions
+lazy from .dbcop_files import read_binary, read_json, read_text
+lazy from .session_files import read_events, read_sessions
+lazy from .statements.reader import read as read_statements
+lazy from .step_objects import with_steps
 
 HEAD_BYTES = 1 << 16
 """The number of leading bytes used to detect transactions."""
@@ -30,15 +36,11 @@ def read(name: str, data: bytes, options: Options, spellings: Spellings | None =
     begin = data[:HEAD_BYTES]
     if not options and (reader := reader_of_sessions(name, begin)):
         return reader(name, data)
-    if _may_have_statements(begin) or ("fields", "txn") in options:
-        from .statements.reader import read as read_statements
-
-        if (history := read_statements(name, data, options)) is not None:
-            return history
+    may_be_statements = _may_have_statements(begin) or ("fields", "txn") in options
+    if may_be_statements and (history := read_statements(name, data, options)) is not None:
+        return history
     # Jepsen's G2 test, whose values look like `[3 [nil 7]]`.
     if contains_any(begin, b":insert") and re.search(rb":value\s+\[\d+,?\s+\[(?:nil,?\s+\d+|\d+,?\s+nil)]]", begin):
-        from .adya_inserts import as_transactions
-
         return as_transactions(general_reader.read(name, data, None, options))
     return _read(name, data, options, spellings) if _may_have_transactions(begin) else None
 
@@ -54,21 +56,15 @@ def refuse_log_without_results(name: str, data: bytes) -> None:
 def reader_of_sessions(name: str, begin: bytes) -> Callable[[str, bytes], History] | None:
     """Return the reader for a file that lists transactions by session, or None for any other file."""
     if files.is_bincode(name, begin):
-        from .dbcop_files import read_binary
-
         return read_binary
     # The patterns below take a millisecond to compile.
     if begin.startswith(b"{") and not contains_any(begin, b'"committed"'):
         return None
     # Plume's `w(1,2,0,0)`, or AWDIT's `w 1 2`.
     if re.match(rb"[-=\s]*[rw](\(\d+(, ?-?\d+){3}\)| \d+ \d+)[ \t]*(\r?\n|\Z)", begin):
-        from .session_files import read_sessions
-
         return read_sessions
     is_json = b'"committed"' in begin and re.search(rb'"events"\s*:\s*\[\s*\{\s*"(Read|Write)"', begin)
     if is_json or re.match(rb"(?:[-\s]|//[^\n]*\n)*\[\s*\w+[:=]=[\d?]", begin):  # As in `[x:=1 y==2]`.
-        from .dbcop_files import read_json, read_text
-
         return read_json if is_json else read_text
     return None
 
@@ -96,8 +92,6 @@ def _may_have_transactions(begin: bytes) -> bool:
 
 def _read(name: str, data: bytes, options: Options, spellings: Spellings | None) -> History:
     """Try the native reader, the general one, and then the one for events that lack invocations or processes."""
-    from .step_objects import with_steps
-
     if not options and (history := _read_natively(name, data)):
         return history
     try:
@@ -105,8 +99,6 @@ def _read(name: str, data: bytes, options: Options, spellings: Spellings | None)
             return general_reader.read(name, rewritten, None, options)
         return general_reader.read(name, data, None, options, spellings=spellings)
     except HistoryError:
-        from .session_files import read_events
-
         with suppress(HistoryError):
             if not options and (history := read_events(name, data)):
                 return history
@@ -114,8 +106,6 @@ def _read(name: str, data: bytes, options: Options, spellings: Spellings | None)
 
 
 def _read_natively(name: str, data: bytes) -> History | None:
-    from . import reader
-
     if (transactions := reader.read(data)) is not None:
         return TransactionFile.of(name, data, transactions)
     if not is_edn(data) and "process" not in first_object(data[:HEAD_BYTES]):  # Only Jepsen's formats are framed.
@@ -149,7 +139,7 @@ class TransactionFile(ColumnarHistory):
         return read, (self.path, self.data, {}), {"warnings": self.warnings, "source": self.source}
 
     @classmethod
-    def of(cls, path: str, data: bytes, transactions: Transactions) -> "TransactionFile":
+    def of(cls, path: str, data: bytes, transactions: Transactions) -> TransactionFile:
         """Wrap the transactions that were read from `data`."""
         return cls._unchecked(path=path, data=data, transactions=transactions)
 

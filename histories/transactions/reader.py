@@ -68,7 +68,7 @@ def read(data: bytes) -> Transactions | None:
     return None if transactions is None or Problem.AMBIGUOUS in transactions.odd[::3] else transactions
 
 
-def from_columns(columns: Columns, calls: "array[int]", returns: "array[int]") -> Transactions | None:
+def from_columns(columns: Columns, calls: array[int], returns: array[int]) -> Transactions | None:
     """Convert a loaded history without initial values. `calls` and `returns` are the positions of its events.
 
     Return None unless all operations are transactions with undecoded steps and unique writes, and exactly the committed
@@ -135,7 +135,7 @@ def _transactions(native_result: Sequence[Any], data: bytes) -> Transactions:
     value_counts = (0 if is_list[k] else versions[k + 1] - versions[k] for k in range(len(is_list)))
     first_value = [0, *accumulate(value_counts)]
 
-    def decode(spans: "array[int]", index: int) -> Value:
+    def decode(spans: array[int], index: int) -> Value:
         return _value(data[spans[2 * index] : spans[2 * index + 1]])
 
     def elements_of(k: int) -> Sequence[Value]:

@@ -8,7 +8,7 @@ r KEY VALUE                          AWDIT's tests; a line of `-` ends a transac
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import count
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 import msgspec
 
@@ -28,7 +28,7 @@ _PLUME: Final = re.compile(r"([rw])\((-?\d{1,40}), ?(-?\d{1,40}), ?(\d{1,18}), ?
 _AWDIT: Final = re.compile(r"([rw]) +(\d{1,40}) +(\d{1,40})")
 _NO_TIMES: Final = "the file has no invocation times, so transactions are ordered only within each session"
 
-ListedTransaction: TypeAlias = tuple[int, Outcome, Any]
+type ListedTransaction = tuple[int, Outcome, Any]
 """A transaction as these files list it: its session, its outcome and its steps."""
 
 

@@ -104,7 +104,7 @@ class LeaderInference:
             self._rival = self._streaks[0] if self._streaks else None
             self._share_writes |= len(self._first_writers) > 2
 
-    def _take_turns(self, first: "_Streak", second: "_Streak", third: "_Streak") -> bool:
+    def _take_turns(self, first: _Streak, second: _Streak, third: _Streak) -> bool:
         """Whether writes went to one server, to another and back, which neither failovers nor a split brain explain."""
         fault_changes = (effect.stopped or effect.started or 0 for effect in self._effects)
         if first.server != third.server or max(fault_changes, default=0) > first.last_invoked:

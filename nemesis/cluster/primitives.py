@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import AbstractContextManager
 from enum import Enum, unique
 from random import Random
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from msgspec import Struct
 
@@ -18,8 +18,6 @@ from ..fault import Effect, Family, Fault
 from ..loss import Loss
 from .request_kinds import RequestKinds
 from .suspension_points import SuspensionDecision, SuspensionPoint
-
-P = TypeVar("P")
 
 
 @unique
@@ -243,7 +241,7 @@ class FaultPrimitives(Struct, frozen=True):
     """Returns the number of messages sent so far, by class name."""
 
 
-def require(primitive: P | None, family: Family) -> P:
+def require[P](primitive: P | None, family: Family) -> P:
     """Return an optional primitive, or reject the fault type that needs it."""
     if primitive is None:
         raise UsageError(f"faults: {family} is not supported in this mode: remove it")

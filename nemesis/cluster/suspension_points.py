@@ -3,10 +3,9 @@
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from functools import cached_property
-from os.path import commonprefix
 from typing import Final, NamedTuple
 
-from splitbrain.support.lists import listed
+from splitbrain.support.lists import common_prefix_length, listed
 
 STALL: Final = "stall"
 """The site kind of stall points, and the fault type that suspends a thread."""
@@ -69,7 +68,7 @@ def describe_concurrent_activity(suspended: SuspensionPoint, passed: Iterable[Su
         return not point.symbol, point.is_plain, point.is_standard
 
     def shared_prefix_length(point: SuspensionPoint) -> int:
-        return len(commonprefix([point.symbol, suspended.symbol]))  # noqa: RUF071
+        return common_prefix_length(point.symbol, suspended.symbol)
 
     nearest = sorted(passed, key=lambda point: (category(point), -shared_prefix_length(point)))[:MAX_LOOKUPS]
     # Name only the functions of the best category. If there are none, name the system calls.

@@ -30,7 +30,7 @@ class GroupState(NamedTuple):
     unavailable: set[str]
 
     @classmethod
-    def around(cls, name: str, cluster: ClusterState, model: FaultModel) -> "GroupState":
+    def around(cls, name: str, cluster: ClusterState, model: FaultModel) -> GroupState:
         group = cluster.groups[name]
         members = {member for member, member_group in cluster.groups.items() if member_group == group}
         is_whole_cluster = len(members) == len(cluster.groups)
@@ -46,7 +46,7 @@ class Stop(FaultType):
 
     primitive = Primitive.SERVERS
     blocks_node = interrupts_server = True
-    fallbacks: Sequence["Stop"] = ()
+    fallbacks: Sequence[Stop] = ()
     """The weaker types to try if the fault model does not allow this one, strongest first."""
     interrupts_shutdowns = False
 

@@ -4,7 +4,7 @@ A *rare* call creates, renames, truncates or removes a file, which a running ser
 """
 
 from collections.abc import Callable, Collection
-from typing import Final, TypeAlias
+from typing import Final
 
 from ..fault import Fault, Trigger
 from .file_points import DESTRUCTIVE_CALLS, rare_step
@@ -12,7 +12,7 @@ from .point_selector import PointSelector
 
 RARE_CALLS: Final = ("create", *DESTRUCTIVE_CALLS)
 
-FaultAtCall: TypeAlias = Callable[[str, Trigger], Fault]
+type FaultAtCall = Callable[[str, Trigger], Fault]
 """Makes the fault for a server that is about to make the call which the trigger describes."""
 
 

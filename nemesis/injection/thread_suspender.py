@@ -17,7 +17,6 @@ from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from itertools import count
-from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -35,9 +34,7 @@ from ..selection import limit
 from .file_points import DESTRUCTIVE_CALLS
 from .point_kinds import Point, kind_of
 from .suspension_sampling import StallSampler
-
-if TYPE_CHECKING:
-    from .injector import FaultInjector
+lazy from .injector import FaultInjector
 
 
 def planned_sites(plan: Plan) -> set[str]:
@@ -67,7 +64,7 @@ class ThreadSuspender:
     A server with a suspended thread counts as paused in the fault model. `model` is None if stalls may exceed it.
     """
 
-    _injector: "FaultInjector"
+    _injector: FaultInjector
 
     def __init__(self, plan: Plan, model: FaultModel | None, groups: Mapping[str, str], seed: int) -> None:
         self.has_seen_points = False
@@ -90,7 +87,7 @@ class ThreadSuspender:
         self._explains = 0 < len(plan.stalls.only if plan.stalls else self._planned) <= search_tuning.EXPLAINED_SITES
         """Whether to describe stalls with source lines and with the activity of the other threads."""
 
-    def attach(self, injector: "FaultInjector", primitives: FaultPrimitives) -> None:
+    def attach(self, injector: FaultInjector, primitives: FaultPrimitives) -> None:
         self._injector = injector
         self._time = primitives.time
         self._servers = primitives.servers.states

@@ -42,7 +42,7 @@ class RowContext:
     is_stall: bool = False
 
     @classmethod
-    def of(cls, trace: Trace) -> "RowContext":
+    def of(cls, trace: Trace) -> RowContext:
         failure = next((event for event in trace.events if event.id == trace.failure), None)
         kills = [event.id for event in trace.events if event.kind == "kill"]
         operations = [event.text for event in trace.events if event.kind in ("invoke", "complete")]

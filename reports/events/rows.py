@@ -113,7 +113,7 @@ def change_text(change: Change, limit: int = 40) -> str:
     if change.appended is not UNSET:
         return f"{path_text(change.path)} += {text(change.appended, limit)}"
     before, after = text(change.before, 10_000), text(change.after, 10_000)
-    common = sum(takewhile(bool, map(eq, before, after)))  # The length of the common prefix.
+    common = sum(takewhile(bool, map(eq, before, after, strict=False)))  # The length of the common prefix.
     if common > limit // 2 and max(len(before), len(after)) > limit:  # Show long values where they differ.
         start = common - limit // 4
         before, after = f"…{before[start:]}", f"…{after[start:]}"

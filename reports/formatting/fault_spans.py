@@ -3,11 +3,12 @@
 import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from typing import Final, TypeVar
+from typing import Final
 
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.nemesis.display import format_fault_detail
 from splitbrain.nemesis.fault import NO_TARGET, Effect
+lazy from splitbrain.nemesis.family import PERMANENT
 
 from .labels import fault_name
 from .text import sanitize_text, truncate_text
@@ -29,9 +30,6 @@ class Span:
     stop: int | None
     targets: tuple[str, ...]
     detail: str
-
-
-S = TypeVar("S", bound=Span)
 
 
 def spans(events: Iterable[NemesisEvent], effects: Iterable[Effect] = ()) -> tuple[Span, ...]:
@@ -61,7 +59,7 @@ def spans(events: Iterable[NemesisEvent], effects: Iterable[Effect] = ()) -> tup
     )
 
 
-def active(faults: Iterable[S], first: int, last: int) -> tuple[S, ...]:
+def active[S: Span](faults: Iterable[S], first: int, last: int) -> tuple[S, ...]:
     """Return the faults that had targets and were active at some time from `first` to `last`, inclusive."""
     hits = (fault for fault in faults if not fault.detail.startswith(NO_TARGET))
     return tuple(fault for fault in hits if fault.start <= last and (fault.stop is None or fault.stop >= first))
@@ -90,7 +88,5 @@ def describe_series(faults: Sequence[Span], clock: TimeFormat) -> str:
 
 def _ends(start: NemesisEvent, stop: NemesisEvent) -> bool:
     if stop.what == "heal":
-        from splitbrain.nemesis.family import PERMANENT  # A history without faults should not load their types.
-
         return not (start.fault in PERMANENT and start.targets)
     return start.unit == stop.unit and (stop.fault is None or start.fault == stop.fault)

@@ -10,6 +10,7 @@ has only the attempted value.
 
 from collections.abc import Collection, Iterable
 from typing import Final
+lazy from json import dumps
 
 from msgspec import Struct
 
@@ -98,8 +99,6 @@ def expected_base(append: Operation, allowed: Collection[str], operations: Itera
     """
     if append.f != "append" or not isinstance(append.input, str) or not isinstance(append.output, str):
         return None
-    from json import dumps
-
     base = None
     for write in operations:
         stored = stored_value(write) if write.key == append.key and write.precedes(append) else None

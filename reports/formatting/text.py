@@ -3,6 +3,7 @@
 import re
 from collections.abc import Iterable, Sequence
 from typing import Final
+lazy from json import dumps
 
 from splitbrain.checkers.stats import displayed_error
 from splitbrain.histories.operation import Operation, Value
@@ -44,8 +45,6 @@ def either(alternatives: Sequence[str]) -> str:
 
 def format_value(value: Value, limit: int = 60) -> str:
     """Format a value as JSON, without rounding. Beyond `limit` characters, show its start, end and length."""
-    from json import dumps
-
     return sanitize_text(dumps(value, ensure_ascii=False), limit)
 
 
@@ -82,8 +81,6 @@ def printable_json(text: str) -> str:
     """
     if text.isprintable() and text.isascii():
         return text
-    from json import dumps
-
     return "".join(c if c.isprintable() and c.isascii() else dumps(c)[1:-1] for c in text)
 
 

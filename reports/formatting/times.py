@@ -50,7 +50,7 @@ class TimeFormat(Struct, frozen=True):
         """Whether times are shown in seconds since the origin."""
         return self.labels.times in ("clock", "nanoseconds")
 
-    def distinguishing(self, times: Set[int]) -> "TimeFormat":
+    def distinguishing(self, times: Set[int]) -> TimeFormat:
         """Return this format with the fewest decimals (3, 6 or 9) that distinguish all the `times`."""
         for digits in (3, 6):
             candidate = replace(self, digits=digits)

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, replace
 from itertools import count, pairwise
 from math import ceil, floor, log10
-from typing import Final, TypeVar
+from typing import Final
 
 from splitbrain.histories.column_functions import distinct, scatter
 from splitbrain.histories.operation import Operation
@@ -41,8 +41,6 @@ DRAWING_ORDER: Final = ("ok", "info", "fail")
 """Failures are drawn over successes, and the small squares of `fail` over the large dots of `info`."""
 ABSOLUTE_MOVE_EVERY: Final = 50
 """Relative moves keep a path short, but the browser's rounding errors add up until the next absolute move."""
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -144,7 +142,7 @@ class LatencyScale:
     has_zero: bool
 
     @classmethod
-    def of(cls, timings: Sequence[Timings]) -> "LatencyScale":
+    def of(cls, timings: Sequence[Timings]) -> LatencyScale:
         positive: list[int] = []  # The least and the greatest of each group.
         has_zero = False
         for group in timings:
@@ -182,7 +180,7 @@ class LatencyScale:
         from_top = (self.high - log10(latency)) / (self.high - self.low)
         return EXTRA_ROW * self.has_endless + round(from_top * LATENCY_HEIGHT)
 
-    def ys(self, group: Timings) -> "array[int]":
+    def ys(self, group: Timings) -> array[int]:
         """Return each operation's y. Sorted latencies with the same y are adjacent, so it takes one step per pixel."""
         ys = array("i", [self.y(None)]) * len(group)
         latencies = group.sorted_latencies
@@ -267,7 +265,7 @@ def _strokes(ys: Sequence[int]) -> Iterator[tuple[int, int]]:
     yield top, ys[-1]
 
 
-def _steps(values: Sequence[T | None], y: Callable[[T], int], left: float) -> str:
+def _steps[T](values: Sequence[T | None], y: Callable[[T], int], left: float) -> str:
     """Return the SVG path of a step function from the x `left`, with gaps where a value is None."""
     path = []
     for number, value in enumerate(values):
@@ -290,7 +288,7 @@ def _fault_ranges(run: CheckedRun, intervals: Intervals) -> list[tuple[float, fl
     return ranges
 
 
-def _at_most(limit: int, groups: Mapping[str, list[T]]) -> Mapping[str, list[T]]:
+def _at_most[T](limit: int, groups: Mapping[str, list[T]]) -> Mapping[str, list[T]]:
     """Return up to `limit` groups, merging the last ones if there are too many."""
     if len(groups) <= limit:
         return groups

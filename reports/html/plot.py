@@ -1,7 +1,10 @@
 """Plots latencies with matplotlib, using the same colours, times and quantiles as the HTML report."""
 
 from math import nan
-from typing import TYPE_CHECKING, Final
+from typing import Final
+
+lazy from matplotlib import pyplot
+lazy from matplotlib.axes import Axes
 
 from splitbrain.errors import UsageError
 from splitbrain.histories.history import History
@@ -14,25 +17,21 @@ from ..formatting.times import format_of, has_durations
 from ..metrics.latency import QUANTILES, Intervals, quantiles
 from .colours import FAULT, OUTCOMES
 
-if TYPE_CHECKING:
-    from matplotlib.axes import Axes
-
 MARKERS: Final = {"ok": ("o", 8), "info": ("o", 30), "fail": ("s", 10)}
 """The shape and the area of the points of each outcome, in the order in which they are drawn."""
 LINES: Final = {0.5: "solid", 0.95: "dashed", 0.99: "dotted"}  # The line style of each quantile.
 
 
-def latencies(history: History, axes: "Axes | None" = None) -> "Axes":
+def latencies(history: History, axes: Axes | None = None) -> Axes:
     """Plot each operation's latency against its invocation time. A timeout counts as the time that the client waited.
 
     Operations without a completion are drawn on the top edge, and zero latencies on the bottom edge. Raises UsageError
     if matplotlib is not installed.
     """
     try:
-        from matplotlib import pyplot
+        axes = axes or pyplot.subplots(figsize=(10, 4), layout="constrained")[1]
     except ModuleNotFoundError:
         raise UsageError(f"plot() needs matplotlib: {install_command('matplotlib')}") from None
-    axes = axes or pyplot.subplots(figsize=(10, 4), layout="constrained")[1]
     first, last = history.span
     clock = format_of(history)
     origin = clock.origin if clock.is_in_seconds else first
@@ -51,7 +50,7 @@ def latencies(history: History, axes: "Axes | None" = None) -> "Axes":
     return axes
 
 
-def _points(axes: "Axes", history: History, origin: int) -> None:
+def _points(axes: Axes, history: History, origin: int) -> None:
     for outcome, (marker, area) in MARKERS.items():
         on_scale, on_edges = [], []
         for op in history.filter(outcome=outcome):
@@ -71,7 +70,7 @@ def _points(axes: "Axes", history: History, origin: int) -> None:
                 label = None
 
 
-def _quantiles(axes: "Axes", history: History, origin: int) -> None:
+def _quantiles(axes: Axes, history: History, origin: int) -> None:
     intervals = Intervals.for_operations(*history.span, len(history))
     for fraction, series in quantiles(timings_of(history), intervals).items():
         if any(series):

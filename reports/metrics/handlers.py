@@ -20,13 +20,13 @@ class HandlerCoverage(Struct, frozen=True, omit_defaults=True):
     unreached: tuple[str, ...] = ()
 
     @classmethod
-    def of(cls, handlers: set[str], reached: set[str]) -> "HandlerCoverage":
+    def of(cls, handlers: set[str], reached: set[str]) -> HandlerCoverage:
         return cls(tuple(sorted(reached)), tuple(sorted(handlers - reached)))
 
-    def __or__(self, other: "HandlerCoverage") -> "HandlerCoverage":
+    def __or__(self, other: HandlerCoverage) -> HandlerCoverage:
         return self.of({*self.unreached, *other.unreached}, {*self.reached, *other.reached})
 
-    def __sub__(self, earlier: "HandlerCoverage") -> "HandlerCoverage":
+    def __sub__(self, earlier: HandlerCoverage) -> HandlerCoverage:
         """Return the part that would change `earlier` if it were added."""
         new_handlers = {*self.unreached} - {*earlier.reached, *earlier.unreached}
         return self.of(new_handlers, {*self.reached} - {*earlier.reached})

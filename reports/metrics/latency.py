@@ -45,7 +45,7 @@ class Intervals:
     number: int
 
     @classmethod
-    def for_operations(cls, first: int, last: int, operations: int) -> "Intervals":
+    def for_operations(cls, first: int, last: int, operations: int) -> Intervals:
         """Create between 12 and 100 intervals, with about 30 operations in each."""
         return cls(first, max(last, first + 1), max(12, min(100, operations // 30)))
 

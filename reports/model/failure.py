@@ -110,7 +110,7 @@ class Failure:
         anomalies = MISSED_WRITES if self.anomaly in MISSED_WRITES else filter(None, [self.former_anomaly])
         return key in (self.key, *(f"{self.finder}: {anomaly}" for anomaly in anomalies))
 
-    def is_same(self, other: "Failure | None") -> bool:
+    def is_same(self, other: Failure | None) -> bool:
         """Return whether the other failure is the same bug, so that its run may replace this one.
 
         A check reports only its name and its output, so half of the output's words must match too. For example, a check
@@ -120,7 +120,7 @@ class Failure:
             return False
         return self.kind != "check" or 2 * len(other._words & self._words) >= len(other._words)
 
-    def is_related(self, other: "Failure | None", *, in_race: bool = False) -> bool:
+    def is_related(self, other: Failure | None, *, in_race: bool = False) -> bool:
         """Return whether this bug may appear as `other` in a run with different requests. `is_same` implies this.
 
         Later reads decide between a stale read and a lost write. One race can produce any anomaly of a checker.

@@ -1,10 +1,10 @@
 """An uncaught error of a server that does not count, with the reason."""
 
-from typing import Final, Literal, TypeAlias
+from typing import Final, Literal
 
 import msgspec
 
-IgnoreReason: TypeAlias = Literal[
+type IgnoreReason = Literal[
     "connection", "disk", "shutdown", "routine-exit", "ambiguous", "framework", "maybe-handled", "client", "planner"
 ]
 """These are stored, so do not reword them."""

@@ -1,7 +1,7 @@
 """The identity of a failure, as data. The code that observes a failure records it."""
 
 import signal
-from typing import Final, Literal, TypeAlias, get_args
+from typing import Final, Literal, get_args
 
 import msgspec
 from msgspec.structs import replace
@@ -20,7 +20,7 @@ SHELL_SIGNAL_OFFSET: Final = 128
 INTERRUPTIONS: Final = ("KeyboardInterrupt", "CancelledError")
 """The exceptions with which a correct server may end after its stop signal."""
 
-LogKind: TypeAlias = Literal[
+LogKind = Literal[
     "panic", "race detector", "sanitizer", "undefined behavior", "uncaught exception", "log pattern", "abort"
 ]
 """The `error` of a failure that a server has logged without exiting."""
@@ -82,12 +82,12 @@ class Origin(msgspec.Struct, frozen=True, omit_defaults=True, order=True):
         return not self.file and self.error in map(exit_name, (*range(SHELL_SIGNAL_OFFSET), 255))  # 255: `exit(-1)`
 
     @property
-    def formerly(self) -> "Origin":
+    def formerly(self) -> Origin:
         """The origin in releases up to 0.12, which gave the exit of an Erlang VM no reason."""
         return replace(self, reason="") if self.finder == CRASH and self.reason.startswith(ERLANG_PREFIX) else self
 
     @property
-    def across_versions(self) -> "Origin":
+    def across_versions(self) -> Origin:
         """The part to compare between campaigns.
 
         Edits move lines. Which operation a stuck system fails to serve first is a matter of chance.

@@ -1,14 +1,13 @@
 """Which runs a command may tolerate although they are not valid. Whatever `TOLERATED` does not list blocks a pass."""
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Final, Literal, NamedTuple, Protocol, TypeAlias
+from typing import Final, Literal, NamedTuple, Protocol
 
 from splitbrain.compat.former_codes import reason_code_of
 
-if TYPE_CHECKING:
-    from .record import Doubt
+lazy from .record import Doubt
 
-Scope: TypeAlias = Literal["series", "campaign", "shrunk test"]
+type Scope = Literal["series", "campaign", "shrunk test"]
 
 TOLERATED: Final[Mapping[tuple[Scope, ...], tuple[str, ...]]] = {
     # The system worked, but the random faults happened to test nothing.
@@ -34,7 +33,7 @@ class Outcome(Protocol):
     @property
     def reason_code(self) -> str: ...
     @property
-    def doubts(self) -> "tuple[Doubt, ...]": ...
+    def doubts(self) -> tuple[Doubt, ...]: ...
     @property
     def unconfirmed_failure(self) -> str: ...
 
@@ -44,7 +43,7 @@ class PlainOutcome(NamedTuple):
 
     grade: str
     reason_code: str = ""
-    doubts: "tuple[Doubt, ...]" = ()
+    doubts: tuple[Doubt, ...] = ()
     unconfirmed_failure: str = ""
 
 

@@ -1,11 +1,10 @@
 """Why a run is inconclusive. Runs store these codes, so do not reword them. pass_rule.py lists the tolerated ones."""
 
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from msgspec import Struct
 
-if TYPE_CHECKING:
-    from .record import Grade
+lazy from .record import Grade
 
 SHARED_FILES: Final = "shared-files"
 DATA_OUTSIDE_DISK: Final = "data-outside-disk"
@@ -30,4 +29,4 @@ class InconclusiveReason(Struct, frozen=True):
 
     sentence: str
     code: str = ""
-    grade: "Grade" = "unknown"
+    grade: Grade = "unknown"

@@ -54,7 +54,7 @@ class RunCounts(msgspec.Struct, frozen=True, kw_only=True):
     ignored_errors: int = 0
     """Uncaught errors of servers that do not count as a crash."""
 
-    def __add__(self, other: "RunCounts") -> "RunCounts":
+    def __add__(self, other: RunCounts) -> RunCounts:
         return RunCounts(
             succeeded=self.succeeded + other.succeeded,
             succeeded_during_faults=self.succeeded_during_faults + other.succeeded_during_faults,

@@ -29,6 +29,7 @@ from ..formatting.text import (
 )
 from .failure import Failure, Graded, failure_of, underlying_failure
 from .record import Crash, Finding, RunRecord
+lazy from ..counterexample.explain import explanations
 
 HANDOUT: Final = "handout"
 """The invariant name under which a run records an unmet requirement of a lab case."""
@@ -158,8 +159,6 @@ def _of_crash(crash: Crash) -> Violation:
 
 
 def _with_counterexample(verdict: Verdict, run: Graded) -> Violation:
-    from ..counterexample.explain import explanations  # Valid runs do not need this import.
-
     evidence = verdict.evidence[0]
     (explanation,) = explanations(replace(verdict, evidence=(evidence,)), run.history, run.record.started_at)
     sentence, *lines = explanation.lines()

@@ -42,7 +42,7 @@ class Columns:
     code: int = 0
 
     @classmethod
-    def fitting(cls, rows: Sequence[TableRow], origin: int, width: int) -> "Columns":
+    def fitting(cls, rows: Sequence[TableRow], origin: int, width: int) -> Columns:
         """Return the layout that needs the fewest lines and omits the fewest fields."""
         time_width = max(map(len, ["ms", *(milliseconds(row.time - origin) for row in rows)]))
         node_width = max(map(len, ["node", *(printable(row.cells.place) for row in rows)]))

@@ -1,12 +1,10 @@
 """A line of terminal output, with the tone that determines its style."""
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Final, Literal
+from typing import Final, Literal
 
 from msgspec import Struct
-
-if TYPE_CHECKING:
-    from rich.text import Text
+lazy from rich.text import Text
 
 Tone = Literal["plain", "dim", "good", "bad", "unsure", "strong", "command"]
 
@@ -32,8 +30,6 @@ class Line(Struct, frozen=True):
     verdict: bool = False
 
 
-def paint(lines: Sequence[Line]) -> "Text":
+def paint(lines: Sequence[Line]) -> Text:
     """Join the lines into styled text for a Rich console."""
-    from rich.text import Text
-
     return Text("\n").join(Text(line.text, style=STYLES[line.tone], no_wrap=True) for line in lines)

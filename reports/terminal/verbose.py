@@ -5,23 +5,27 @@ inside functions so that a valid verdict does not load them.
 """
 
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from splitbrain.checkers.anomaly_names import anomaly_name
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.history import History
 from splitbrain.nemesis.display import format_fault_detail
+lazy from splitbrain.histories.timings import timings_of
 
 from ..formatting.labels import display_facts, fault_name, verdict_label, verdict_name
 from ..formatting.text import duration, pluralize, sanitize_text, truncate_text
 from ..formatting.times import TimeFormat
 from .line import TONES, Line, Tone
-
-if TYPE_CHECKING:
-    from ..model.checked_run import CheckedRun
-    from ..model.record import RunRecord, Size
-    from ..model.violation import Violation
-
+lazy from ..counterexample.explain import explanations
+lazy from ..counterexample.responses import response_lines, without_routine_rejections
+lazy from ..metrics.crash_points import location_label
+lazy from ..metrics.fault_phase import under_faults
+lazy from ..metrics.latency import counts, filled_columns
+lazy from ..model.checked_run import CheckedRun, shrinkage
+lazy from ..model.record import RunRecord, Size
+lazy from ..model.violation import Violation
+lazy from .event_table import conclusion_lines, state_lines, stuck_lines, table_lines
 
 MAX_COUNTEREXAMPLES: Final = 5
 """The maximum number of counterexamples in the terminal. The HTML report has more."""
@@ -30,21 +34,21 @@ MAX_FAULTS: Final = 20
 """The maximum number of faults in the terminal. The HTML report lists all."""
 
 
-def summary(record: "RunRecord", history: History, verdicts: Sequence[Verdict]) -> tuple[Line, ...]:
+def summary(record: RunRecord, history: History, verdicts: Sequence[Verdict]) -> tuple[Line, ...]:
     """Return the verdict line, followed by all details."""
     return (headline(record), *details(record, history, verdicts))
 
 
-def headline(record: "RunRecord") -> Line:
+def headline(record: RunRecord) -> Line:
     """Return the line with the verdict and its reason."""
     return Line(f"{verdict_label(record.grade)}  {record.sentence}", TONES.get(record.grade, "unsure"), verdict=True)
 
 
 def details(
-    record: "RunRecord",
+    record: RunRecord,
     history: History,
     verdicts: Sequence[Verdict],
-    smallest: "CheckedRun | None" = None,
+    smallest: CheckedRun | None = None,
     width: int = 120,
 ) -> tuple[Line, ...]:
     """Return the lines below the verdict. If the run was shrunk, the key events come from the `smallest` run."""
@@ -69,11 +73,9 @@ def details(
     )
 
 
-def location_lines(record: "RunRecord") -> Iterator[Line]:
+def location_lines(record: RunRecord) -> Iterator[Line]:
     """Yield the results of reruns: the failure's location and needs, and whether clients can see it."""
     if record.place:
-        from ..metrics.crash_points import location_label
-
         label = location_label(record.effects)
         if record.story is None or label not in dict(record.story.conclusions):
             yield Line(f"{label}: {sanitize_text(record.place, 1_000)}", "strong")
@@ -85,15 +87,13 @@ def location_lines(record: "RunRecord") -> Iterator[Line]:
         yield Line(record.carried_on, "dim")
 
 
-def shrunk_lines(small: "Size", recorded: "Size") -> Iterator[Line]:
+def shrunk_lines(small: Size, recorded: Size) -> Iterator[Line]:
     """Yield the heading of the shrunk run."""
-    from ..model.checked_run import shrinkage
-
     yield Line("")
     yield Line(shrinkage(small, recorded), "strong")
 
 
-def violation_lines(violation: "Violation", *, labelled: bool = False) -> Iterator[Line]:
+def violation_lines(violation: Violation, *, labelled: bool = False) -> Iterator[Line]:
     """Yield the violation, its counterexample, and the expected responses."""
     yield Line(
         f"{violation.heading}: {sanitize_text(violation.title if violation.log else violation.sentence, 1_000)}", "bad"
@@ -101,7 +101,7 @@ def violation_lines(violation: "Violation", *, labelled: bool = False) -> Iterat
     yield from evidence_lines(violation, labelled=labelled)
 
 
-def evidence_lines(violation: "Violation", *, labelled: bool = False) -> Iterator[Line]:
+def evidence_lines(violation: Violation, *, labelled: bool = False) -> Iterator[Line]:
     """Yield the operations that prove a violation, or the log and traceback of a crash."""
     yield from (Line(f"    {sanitize_text(text, 1_000)}") for text in violation.log)
     if labelled and violation.evidence and violation.operation is not None:
@@ -109,7 +109,7 @@ def evidence_lines(violation: "Violation", *, labelled: bool = False) -> Iterato
     yield from (_evidence_line(text) for text in (*violation.evidence, violation.expected) if text)
 
 
-def finding_lines(record: "RunRecord") -> Iterator[Line]:
+def finding_lines(record: RunRecord) -> Iterator[Line]:
     """Yield a line for each broken invariant and failed check."""
     clock = TimeFormat(record.started_at)
     for finding in record.findings:
@@ -117,11 +117,9 @@ def finding_lines(record: "RunRecord") -> Iterator[Line]:
         yield Line(f"{finding.title} ({where}): {sanitize_text(finding.sentence, 1_000)}", "bad")
 
 
-def key_event_lines(record: "RunRecord", width: int) -> Iterator[Line]:
+def key_event_lines(record: RunRecord, width: int) -> Iterator[Line]:
     """Yield the table of key events, and the conclusions."""
     if record.story is not None:
-        from .event_table import conclusion_lines, state_lines, stuck_lines, table_lines
-
         yield from (Line(""), *stuck_lines(record.story), Line("Key events:", "strong"))
         yield from table_lines(record.story.rows, record.started_at, width)
         yield from state_lines(record.story, width)
@@ -129,16 +127,14 @@ def key_event_lines(record: "RunRecord", width: int) -> Iterator[Line]:
         yield from raw_response_lines(record)
 
 
-def raw_response_lines(record: "RunRecord", *, is_brief: bool = False) -> Iterator[Line]:
+def raw_response_lines(record: RunRecord, *, is_brief: bool = False) -> Iterator[Line]:
     """Yield a declared store's raw requests and responses for the counterexample's operations."""
     if record.responses:
-        from ..counterexample.responses import response_lines, without_routine_rejections
-
         exchanges = without_routine_rejections(record.responses) if is_brief else record.responses
         yield from map(Line, response_lines(exchanges))
 
 
-def event_lines(record: "RunRecord") -> Iterator[Line]:
+def event_lines(record: RunRecord) -> Iterator[Line]:
     """Yield the events in `results.json`, for a run without a stored trace, as from releases up to 0.7."""
     trace_summary = record.story
     clock = TimeFormat(record.started_at, 4)
@@ -161,7 +157,7 @@ def event_lines(record: "RunRecord") -> Iterator[Line]:
         yield from (Line(f"  {text}") for text in trace_summary.states)
 
 
-def value_flow_lines(record: "RunRecord") -> Iterator[Line]:
+def value_flow_lines(record: RunRecord) -> Iterator[Line]:
     """Show where the counterexample's values appeared in the transfers and files of external programs."""
     trails = record.story.trails if record.story else ()
     for trail in trails:
@@ -180,14 +176,12 @@ def aligned(rows: Sequence[tuple[str, ...]], left: int) -> Iterator[str]:
         yield "  ".join(cells).rstrip()
 
 
-def _facts(record: "RunRecord") -> Iterator[Line]:
+def _facts(record: RunRecord) -> Iterator[Line]:
     width = max((len(name) for name, _ in record.facts), default=0)
     yield from (Line(f"  {name.ljust(width)}  {sanitize_text(value)}") for name, value in display_facts(record.facts))
 
 
-def _evidence(record: "RunRecord", history: History, verdicts: Sequence[Verdict]) -> Iterator[Line]:
-    from ..counterexample.explain import explanations
-
+def _evidence(record: RunRecord, history: History, verdicts: Sequence[Verdict]) -> Iterator[Line]:
     explained = [item for verdict in verdicts for item in explanations(verdict, history, record.started_at)]
     for explanation in explained[:MAX_COUNTEREXAMPLES]:
         yield Line("")
@@ -205,20 +199,20 @@ def _evidence_line(text: str) -> Line:
     return Line(f"  {text}", "bad" if text.startswith("> ") else "plain")  # `>` marks the invalid operation.
 
 
-def _shrunk_run(run: "CheckedRun", recorded: "Size", width: int) -> Iterator[Line]:
+def _shrunk_run(run: CheckedRun, recorded: Size, width: int) -> Iterator[Line]:
     yield from shrunk_lines(run.size, recorded)
     if run.violation is not None:
         yield from violation_lines(run.violation)
     yield from key_event_lines(run.record, width)
 
 
-def _weaker_guarantees(record: "RunRecord") -> Iterator[Line]:
+def _weaker_guarantees(record: RunRecord) -> Iterator[Line]:
     if record.beyond:  # The guarantees that a non-linearizable history still satisfies.
         yield Line("")
         yield from (Line(sanitize_text(text)) for text in record.beyond)
 
 
-def _verdicts(record: "RunRecord", verdicts: Sequence[Verdict]) -> Iterator[Line]:
+def _verdicts(record: RunRecord, verdicts: Sequence[Verdict]) -> Iterator[Line]:
     tones: dict[Validity, Tone] = {Validity.VALID: "good", Validity.INVALID: "bad", Validity.UNKNOWN: "unsure"}
     has_no_successes = record.tested is not None and not record.tested.succeeded
     yield Line("")
@@ -227,17 +221,13 @@ def _verdicts(record: "RunRecord", verdicts: Sequence[Verdict]) -> Iterator[Line
         yield Line(f"{verdict.checker}: {verdict_name(verdict.validity)}. {reason}", tones[verdict.validity])
 
 
-def _liveness(record: "RunRecord") -> Iterator[Line]:
+def _liveness(record: RunRecord) -> Iterator[Line]:
     if record.liveness.sentence:
         tone: Tone = "bad" if record.liveness.is_violated else "plain"
         yield Line(f"liveness: {sanitize_text(record.liveness.sentence)}", tone)
 
 
-def _operations(record: "RunRecord", history: History) -> Iterator[Line]:
-    from splitbrain.histories.timings import timings_of
-
-    from ..metrics.latency import counts, filled_columns
-
+def _operations(record: RunRecord, history: History) -> Iterator[Line]:
     stats = counts(timings_of(history, record.warmed_at))
     columns = filled_columns(stats, median="median", p99="p99", longest="max")
     rows = [("operations", "", "count", *columns.values())]
@@ -251,11 +241,9 @@ def _operations(record: "RunRecord", history: History) -> Iterator[Line]:
         yield Line(f"  {record.warm_up_note}", "dim")
 
 
-def _faults(record: "RunRecord", history: History) -> Iterator[Line]:
+def _faults(record: RunRecord, history: History) -> Iterator[Line]:
     if not record.effects:
         return
-    from ..metrics.fault_phase import under_faults
-
     clock = TimeFormat(record.started_at)
     rows = [("faults", "targets", "active", "effect")]
     for effect in record.effects[:MAX_FAULTS]:
@@ -280,7 +268,7 @@ def _faults(record: "RunRecord", history: History) -> Iterator[Line]:
     yield from (Line(text) for text in under_faults(record, history))
 
 
-def _reproduce_lines(record: "RunRecord", *, is_original: bool) -> Iterator[Line]:
+def _reproduce_lines(record: RunRecord, *, is_original: bool) -> Iterator[Line]:
     if record.command:
         yield Line("")
         yield Line(f"{record.command_label}{' (original run)' if is_original else ''}:", "dim")

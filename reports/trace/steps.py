@@ -23,7 +23,7 @@ class FieldTuple(tuple[object, ...]):
 
     _fields: tuple[str, ...]
 
-    def __new__(cls, items: Iterable[object], names: tuple[str, ...]) -> "FieldTuple":
+    def __new__(cls, items: Iterable[object], names: tuple[str, ...]) -> FieldTuple:
         instance = super().__new__(cls, items)
         instance._fields = names
         return instance

@@ -7,9 +7,8 @@ from functools import lru_cache
 from itertools import dropwhile
 from typing import Final
 
-from splitbrain.support.loading import resolve
-
 from .protocols.messages import Cell, Request, Row
+lazy from .sql_accesses import accesses_of_statement
 
 # The Redis commands that only read, and below, those whose first two arguments are keys.
 _READS: Final = re.compile(
@@ -31,7 +30,7 @@ class Access:
     row: Mapping[str | int, Set[Cell]] = field(default_factory=dict)
     overwrites: bool = False
 
-    def conflicts_with(self, other: "Access") -> bool:
+    def conflicts_with(self, other: Access) -> bool:
         """Return whether both accesses may touch the same row, and at least one is a write."""
         is_same = self.item == other.item and self._may_have(other.row) and other._may_have(self.row)
         return is_same and (self.writes or other.writes)
@@ -49,9 +48,7 @@ def accesses_of(request: Request | None) -> tuple[Access, ...]:
         return ()
     if request.language == "redis":
         return tuple(_redis_accesses(request.text, request.parameters))
-    # Imported lazily, because the SQL parser is slow to load.
-    of_statement = resolve("splitbrain.reports.traffic.sql_accesses:accesses_of_statement")
-    return tuple(of_statement(request.text, request.parameters))
+    return tuple(accesses_of_statement(request.text, request.parameters))
 
 
 def _redis_accesses(name: str, arguments: Row) -> Iterator[Access]:

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from .observations import Traffic
 from .protocols.messages import Reply, Request
 from .transfer import LATE_NS, Transfer
+lazy from .protocols.conversation import Conversation
 
 
 @dataclass(eq=False)
@@ -33,7 +34,7 @@ class Exchange:
     reply: Reply | None = None
     replied: int | None = None
     returned: int | None = None
-    transaction: list["Exchange"] = field(default_factory=list, repr=False)
+    transaction: list[Exchange] = field(default_factory=list, repr=False)
     transfers: list[Transfer] = field(default_factory=list, repr=False)
 
     @property
@@ -85,8 +86,6 @@ def exchanges_of(traffic: Traffic) -> list[Exchange]:
 
 def _paired(transfers: Sequence[tuple[Transfer, int | None]]) -> Iterator[Exchange]:
     """Yield one connection's exchanges. If decoding stops, omit the pending requests, whose outcome is unknown."""
-    from .protocols.conversation import Conversation  # A run without traffic needs no protocol decoders.
-
     conversation = Conversation()
     waiting: deque[Exchange] = deque()
     unfinished: defaultdict[str, list[Transfer]] = defaultdict(list)  # By sender, since its last whole message.

@@ -14,7 +14,7 @@ from base64 import b64encode
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import Final, NamedTuple, TypeAlias, TypeVar
+from typing import Final, NamedTuple
 
 from splitbrain.histories.operation import Operation, Value
 from splitbrain.support.units import MILLISECOND
@@ -26,8 +26,7 @@ from .observations import FileCall, Traffic
 from .payloads import around
 from .transfer import Transfer
 
-T = TypeVar("T", Transfer, FileCall)
-_Found: TypeAlias = dict[Transfer, re.Match[bytes]]
+type _Found = dict[Transfer, re.Match[bytes]]
 
 BASELINE_COUNT: Final = 200
 """The number of earlier transfers or writes that are searched for coincidental matches of a value's bytes."""
@@ -221,7 +220,7 @@ def _with_earlier_pieces(transfers: Iterable[Transfer]) -> Iterator[tuple[int, b
         yield transfer.sent, data, transfer
 
 
-def _search(
+def _search[T: (Transfer, FileCall)](
     encodings: Sequence[bytes], timed: Sequence[tuple[int, bytes, T]], since: int, until: int
 ) -> dict[T, re.Match[bytes]]:
     """Find the value in the `(time, data, transfer or write)` items from `since` to `until`."""

@@ -3,6 +3,8 @@
 import sys
 from contextlib import suppress
 from typing import IO, Final
+lazy import fcntl
+lazy import msvcrt
 
 _WINDOWS_LOCK_OFFSET: Final = 1 << 40
 """The offset locked on Windows. Locked bytes are unreadable there, so it is beyond the end of the file."""
@@ -13,13 +15,9 @@ def try_lock(file: IO[bytes]) -> bool:
     try:
         with suppress(ImportError):
             if sys.platform == "win32":
-                import msvcrt
-
                 file.seek(_WINDOWS_LOCK_OFFSET)
                 msvcrt.locking(file.fileno(), msvcrt.LK_NBLCK, 1)
             else:
-                import fcntl
-
                 fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except OSError:
         return False

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from typing import Final
 
 SIMULATION_GC_THRESHOLD: Final = 20_000
-"""The collection threshold during a simulation. Python 3.11 defaults to 700."""
+"""The collection threshold during a simulation. Python defaults to 2,000."""
 
 _disable_lock = threading.Lock()
 """Held by the caller that disabled the collector."""

@@ -44,13 +44,6 @@ def _mask(how: int) -> set[int]:
     return signal.pthread_sigmask(how, {signal.SIGINT})
 
 
-def _defines_class(frame: FrameType | None) -> bool:
-    """Whether a class is being defined, where Python 3.11 would turn KeyboardInterrupt into RuntimeError."""
-    while frame is not None and frame.f_code.co_name != "__set_name__":
-        frame = frame.f_back
-    return frame is not None
-
-
 class InterruptHandler:
     """Deduplicates and defers interrupts. All signal handlers share one instance."""
 
@@ -62,7 +55,7 @@ class InterruptHandler:
     def handle_signal(self, number: int, frame: FrameType | None) -> None:
         """Handle a signal. A new interrupt raises KeyboardInterrupt, unless it is the first to be deferred."""
         if self.is_new():
-            should_defer = self._deferral_depth > 0 or _defines_class(frame)
+            should_defer = self._deferral_depth > 0
             self._is_pending = should_defer and not self._is_pending
             if not self._is_pending:
                 raise KeyboardInterrupt

@@ -10,6 +10,7 @@ import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
+lazy import resource
 
 OUT_OF_MEMORY: Final = "not enough memory: raise the limit (see `ulimit -v`), or use fewer operations"
 
@@ -43,8 +44,6 @@ def has_memory_limit() -> bool:
     """Return whether this process has an address space or data size limit. Always False outside Linux."""
     if sys.platform != "linux":
         return False
-    import resource
-
     limits = (resource.getrlimit(kind)[0] for kind in (resource.RLIMIT_AS, resource.RLIMIT_DATA))
     return any(limit != resource.RLIM_INFINITY for limit in limits)
 

@@ -3,10 +3,9 @@
 import io
 import os
 import sys
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
-if TYPE_CHECKING:
-    from _typeshed import ReadableBuffer
+lazy from _typeshed import ReadableBuffer
 
 STANDARD_STREAM_COUNT: Final = 3
 """How many standard streams there are, numbered from 0."""
@@ -55,7 +54,7 @@ class _TolerantFile(io.FileIO):
     error_text = ""
     """The write error, unless it was a broken pipe."""
 
-    def write(self, data: "ReadableBuffer", /) -> int:
+    def write(self, data: ReadableBuffer, /) -> int:
         try:
             return super().write(data)
         except OSError as error:

@@ -3,7 +3,7 @@
 import re
 from datetime import timedelta
 from numbers import Real
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from ..errors import UsageError
 
@@ -13,7 +13,7 @@ UNITS: Final = {"ns": 1, "us": 1000, "ms": MILLISECOND, "s": SECOND, "m": 60 * S
 MIN_DURATION_NS: Final = 10_000
 """Nanoseconds. No response is this fast, so a smaller number was meant as seconds or milliseconds."""
 
-Duration: TypeAlias = str | timedelta | float
+type Duration = str | timedelta | float
 """A time as a user gives it: `"3s"`, a timedelta, or a number."""
 
 

@@ -108,7 +108,7 @@ class Process(Node):
         """Advance the clocks by a post (Lamport's rule IR2; the least upper bound of the vectors)."""
         self.delivered.append(post)
         self.lamport = max(self.lamport, post.lamport) + 1
-        self.vector = tuple(map(max, self.vector, post.vector))
+        self.vector = tuple(map(max, self.vector, post.vector, strict=False))
 
     def on_timer_exchange(self, ctx: Context) -> None:
         for member in self.others():

@@ -85,7 +85,7 @@ def against_stamps(past: Past, post: Post) -> str:
         if other == key:
             continue
         happened = other in before
-        smaller = vector != post.vector and not any(map(gt, vector, post.vector))
+        smaller = vector != post.vector and not any(map(gt, vector, post.vector, strict=False))
         if happened != smaller:
             comparison = "smaller" if smaller else "not smaller"
             return f"{_named(other)} {verb(happened)} it, but has a vector that is {comparison}"

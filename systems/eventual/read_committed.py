@@ -5,7 +5,7 @@ writes until the commit, which prevents aborted and intermediate reads. A transa
 any two transactions have the same order on all keys. A client makes progress as long as it can reach its server.
 """
 
-from typing import Final, TypeAlias, cast
+from typing import Final, cast
 
 from splitbrain.histories.event import Invocation
 
@@ -18,7 +18,7 @@ from .messages import Answer, Ask, Commit
 REQUESTS: Final = 1000
 """The request numbers reserved per transaction. It must exceed the number of requests in any transaction."""
 
-Step: TypeAlias = tuple[str, Scalar, Data]
+type Step = tuple[str, Scalar, Data]
 """(f, key, value), where f is `read`, `write` or `abort`. A read's value is None or the server to read from."""
 
 

@@ -6,7 +6,7 @@ Clients here never overwrite values, so the store acts as a grow-only set with `
 """
 
 from collections.abc import Mapping
-from typing import TypeAlias, cast
+from typing import cast
 
 from ..node import Context, Message, Node
 from ..replicated import Data
@@ -15,7 +15,7 @@ from .messages import Answer, Ask
 COMPARE_INTERVAL = 100_000_000
 """How often a server sends its state to a random peer (nanoseconds)."""
 
-Dot: TypeAlias = tuple[str, int]
+type Dot = tuple[str, int]
 """(server, n): identifies the n-th value that a server accepted."""
 
 

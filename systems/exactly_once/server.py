@@ -5,7 +5,7 @@ retries until it gets a response. The server stores the reply to each client's l
 retries. A new request implicitly acknowledges the previous reply, so the table needs only one reply per client.
 """
 
-from typing import Final, TypeAlias, cast
+from typing import Final, cast
 
 from ..key_value import Command, Request, Snapshot, Store, command_of
 from ..node import Context, Node
@@ -13,7 +13,7 @@ from ..node import Context, Node
 COMPACTION: Final = 64
 """The number of logged commands between checkpoints."""
 
-Checkpoint: TypeAlias = tuple[int, Snapshot]
+type Checkpoint = tuple[int, Snapshot]
 """The number of commands executed, and the resulting state."""
 
 

@@ -4,14 +4,14 @@ import re
 from collections.abc import Mapping
 from importlib import import_module
 from importlib.util import find_spec
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
+lazy from importlib.metadata import PackageNotFoundError, version
 
 from splitbrain.errors import UsageError
 from splitbrain.support.installation import install_command, is_uploaded
 from splitbrain.support.loading import resolve
 
-if TYPE_CHECKING:
-    from ..database import Adapter
+lazy from ..database import Adapter
 
 
 class Entry(NamedTuple):
@@ -125,7 +125,7 @@ DRIVER_MODULES: Final = (
 """The top-level modules that the bundled adapters import for their clients."""
 
 
-def adapter_named(name: str) -> "Adapter":
+def adapter_named(name: str) -> Adapter:
     """Return a bundled database's adapter. Raise UsageError if the name is unknown or the driver is missing."""
     if name not in DATABASES:
         raise UsageError(f"Group(database={name!r}): no such database is bundled: choose from {', '.join(DATABASES)}")
@@ -146,8 +146,6 @@ def missing_driver(name: str) -> str:
 
 
 def _driver_advice(package: str, oldest: str) -> str:
-    from importlib.metadata import PackageNotFoundError, version  # It is slow to load.
-
     try:
         installed = version(package)
     except PackageNotFoundError:  # Importing the adapter reports it.

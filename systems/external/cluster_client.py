@@ -6,7 +6,7 @@ Each database's attached.py has a subclass. A `Site` holds one server's address 
 from collections.abc import Callable, Generator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Final, TypeAlias
+from typing import Final
 
 from ..cluster import Risk
 from ..database import Adapter, Connection, Site
@@ -29,7 +29,7 @@ class Status:
     trouble: str = ""
 
 
-Statuses: TypeAlias = Generator[Status, None, None]
+type Statuses = Generator[Status]
 
 
 class ClusterClient:

@@ -1,7 +1,7 @@
 """Reuses the connections on which a worker polls servers, because connecting costs more than the query."""
 
 from collections.abc import Callable
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from ..database import Site, Unknown, closed_on_error
 
@@ -10,14 +10,13 @@ class _Closable(Protocol):
     def close(self) -> None: ...
 
 
-C = TypeVar("C", bound=_Closable)
-T = TypeVar("T")
-
 _idle: dict[tuple[str, str, int], Any] = {}
 """This process's idle connections, by server name, address and port. They close when the worker exits."""
 
 
-def query_on_cached_connection(site: Site, port: int, connect: Callable[[], C], query: Callable[[C], T]) -> T:
+def query_on_cached_connection[C: _Closable, T](
+    site: Site, port: int, connect: Callable[[], C], query: Callable[[C], T]
+) -> T:
     """Return `query(connection)` on the cached connection to this port, or on a new one if it is missing or broken.
 
     `query` must have no side effects, because it may be retried. After an error the connection is closed, so that a

@@ -9,7 +9,6 @@ import json
 import subprocess
 from collections.abc import Sequence
 from contextlib import closing
-from types import MappingProxyType
 from typing import Any
 
 from splitbrain.errors import ContractError
@@ -47,7 +46,7 @@ class Ovsdb(Adapter):
     """The adapter for a clustered database. Each server serves reads from its local state."""
 
     ports = (CLIENT_PORT, PEER_PORT)
-    programs = MappingProxyType(
+    programs = frozendict(
         {
             "ovsdb-server": Program(install=INSTALL, places=("/usr/sbin/ovsdb-server",)),
             "ovsdb-tool": Program(install=INSTALL, version=()),

@@ -1,16 +1,14 @@
 """The messages between clients, the coordinator and the workers."""
 
-from typing import TypeAlias
-
 from ..node import Message
 
 COORDINATOR = "coordinator"
 """The name of the one node that runs the coordinator."""
 
-Document: TypeAlias = tuple[str, str]
+type Document = tuple[str, str]
 """The name of a text, and the text."""
 
-Pairs: TypeAlias = tuple[tuple[str, str], ...]
+type Pairs = tuple[tuple[str, str], ...]
 """Keys with values, as a map function emits them, and as the job's result has them."""
 
 

@@ -1,14 +1,12 @@
 """The messages between clients and the server."""
 
-from typing import TypeAlias
-
 from ..node import Message
 
-Content: TypeAlias = int | tuple[int, ...] | None
+type Content = int | tuple[int, ...] | None
 """The value of a register, or the elements of a list."""
-Write: TypeAlias = tuple[str, int, int]
+type Write = tuple[str, int, int]
 """The name of a step that writes, a key, and a value."""
-Rows: TypeAlias = tuple[tuple[int, Content], ...]
+type Rows = tuple[tuple[int, Content], ...]
 """Keys with their contents."""
 
 

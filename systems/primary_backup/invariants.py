@@ -33,7 +33,7 @@ class Issued:
     acknowledged: bool = False
     synced: bool = False
 
-    def told(self, ping: Ping) -> "Issued":
+    def told(self, ping: Ping) -> Issued:
         """Return the state after a ping, which may acknowledge the view or report that the backup is synced."""
         if ping.view != self.view.number:
             return self

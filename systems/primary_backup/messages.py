@@ -1,7 +1,5 @@
 """The messages between clients, servers and the view service."""
 
-from typing import TypeAlias
-
 from ..node import Message
 
 VIEW_SERVICE = "vs"
@@ -13,7 +11,7 @@ PING_INTERVAL = 25_000_000
 RETRY_INTERVAL = 100_000_000
 """How long a client waits for a response before it retries (nanoseconds)."""
 
-Scalar: TypeAlias = bool | int | float | str | None
+type Scalar = bool | int | float | str | None
 
 
 class Incarnation(Message):

@@ -8,7 +8,7 @@ message, because a buggy server may change anything.
 """
 
 from collections.abc import Mapping
-from typing import Any, ClassVar, Final, TypeAlias
+from typing import Any, ClassVar, Final
 
 import msgspec
 
@@ -88,7 +88,7 @@ class OneVote:
         return state
 
 
-Known: TypeAlias = dict[tuple[int, int], tuple[int, Entry]]
+type Known = dict[tuple[int, int], tuple[int, Entry]]
 """Entries by index and term, each with the term of the one before it."""
 
 

@@ -22,7 +22,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
 from functools import lru_cache, partial
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from splitbrain.errors import UsageError
 
@@ -36,13 +36,10 @@ from .obstacles import refusals_of
 from .recipes import engine_of, is_compose, local_engine_of, without_compose
 from .roles import PROXIES, Occupied, client_for, may_be_proxy, servers_among
 
-K = TypeVar("K")
-T = TypeVar("T")
-R = TypeVar("R")
 VERBS: Final = ("kill", "pause", "cut", "delay")
 FRESH: Final = 3.0
 """How many seconds a result is cached. A run describes its cluster several times before it starts."""
-_CACHE: Final[dict[object, tuple["Found", float]]] = {}
+_CACHE: Final[dict[object, tuple[Found, float]]] = {}
 
 
 @dataclass(frozen=True)
@@ -282,7 +279,7 @@ def _occupied(engine: Engine, containers: Mapping[str, Container]) -> dict[str, 
     return _at_once(lambda each: Occupied(each, engine.processes(each)), running)
 
 
-def _at_once(function: Callable[[T], R], items: Mapping[K, T]) -> dict[K, R]:
+def _at_once[T, R, K](function: Callable[[T], R], items: Mapping[K, T]) -> dict[K, R]:
     """Apply the function to each value, in parallel."""
     with ThreadPoolExecutor(8) as pool:
         return dict(zip(items, pool.map(function, items.values()), strict=True))

@@ -145,7 +145,7 @@ class Engine:
         command = (*SHELL, f"{self.line} {shlex.join(words)}") if self.shell_in else (*self.command, *words)
         return output_of(command, ignored_error, input=stdin, env=self.environment, cwd=self.shell_in or None)
 
-    def pinned(self) -> "Engine":
+    def pinned(self) -> Engine:
         """Return the engine with an explicit context, so that a later `docker context use` does not redirect it."""
         if self.is_podman or _CHOOSES_ENGINE.search(self.line):
             return self

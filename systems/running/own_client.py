@@ -42,7 +42,7 @@ class OwnClient(ClusterClient):
             setattr(database, declared, getattr(self._own, declared, getattr(database, declared)))
         self.system = external(name, name, database, workloads=("register",), tolerance=MINORITY)
 
-    def __reduce__(self) -> tuple[type["OwnClient"], tuple[str, str]]:
+    def __reduce__(self) -> tuple[type[OwnClient], tuple[str, str]]:
         """Pickle by name, so that each worker creates its own instance of the user's class."""
         return OwnClient, self._made_from
 

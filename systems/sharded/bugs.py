@@ -2,7 +2,6 @@
 
 from collections.abc import Callable
 from functools import partial
-from typing import TypeAlias
 
 from ..key_value import Command as Requested
 from ..key_value import Reply, Request, Snapshot, Store
@@ -203,7 +202,7 @@ class SnapshotsWithoutDuplicates(ShardStore):
             shard.replies.clear()
 
 
-Servers: TypeAlias = tuple[Callable[..., GroupServer], Callable[..., MasterServer]]
+type Servers = tuple[Callable[..., GroupServer], Callable[..., MasterServer]]
 """The factories for a group server and a master server."""
 
 PLANTED: dict[str, tuple[Servers, Bug]] = {

@@ -6,16 +6,15 @@ configuration from a command.
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from typing import TypeAlias
 from zlib import crc32
 
 from ..node import Message
 from ..replicated import Scalar
 
-Argument: TypeAlias = Scalar | tuple[Scalar | tuple[str, ...], ...]
+type Argument = Scalar | tuple[Scalar | tuple[str, ...], ...]
 """The argument of a master command: a group, (group, servers), (shard, group), or a configuration number."""
 
-AsData: TypeAlias = tuple[int, tuple[str, ...], tuple[tuple[str, tuple[str, ...]], ...]]
+type AsData = tuple[int, tuple[str, ...], tuple[tuple[str, tuple[str, ...]], ...]]
 """A configuration in scalars and tuples."""
 
 SHARDS = 6

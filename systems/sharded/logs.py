@@ -1,14 +1,12 @@
 """The two replicated logs that the master and the groups can use, with one interface for the monitors."""
 
-from typing import TypeAlias
-
 from ..paxos import messages as paxos
 from ..paxos.replica import PaxosReplica
 from ..paxos.synod import Ballot
 from ..raft import messages as raft
 from ..raft.replica import RaftReplica
 
-Log: TypeAlias = PaxosReplica | RaftReplica
+type Log = PaxosReplica | RaftReplica
 
 EXECUTES: frozenset[type] = frozenset(
     (

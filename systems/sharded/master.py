@@ -1,7 +1,6 @@
 """The shard master, which assigns shards to groups and keeps every configuration (lab 4, part 1)."""
 
 from collections.abc import Callable, Sequence
-from typing import TypeAlias
 
 from ..key_value import LOG, NotLeader
 from ..node import Context, Node
@@ -10,13 +9,13 @@ from .configuration import FIRST, Argument, AsData, Configuration, after, as_dat
 from .logs import Log
 from .messages import NEWEST, Ask, Done, Order
 
-Command: TypeAlias = tuple[str, int, str, Argument]
+type Command = tuple[str, int, str, Argument]
 """(client, request number, f, argument)"""
 
-Output: TypeAlias = bool | AsData | None
+type Output = bool | AsData | None
 """For a query, the configuration, or None if it does not exist. For other commands, whether they succeeded."""
 
-Snapshot: TypeAlias = tuple[tuple[AsData, ...], tuple[tuple[str, int, Output], ...]]
+type Snapshot = tuple[tuple[AsData, ...], tuple[tuple[str, int, Output], ...]]
 """All configurations, and the reply to each client's latest request."""
 
 

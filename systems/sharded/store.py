@@ -4,7 +4,7 @@ Configuration changes go through the log, so all of a group's servers switch bet
 therefore agree on the contents of each outgoing shard.
 """
 
-from typing import Any, TypeAlias
+from typing import Any
 
 from ..key_value import Command as Request
 from ..key_value import Snapshot, Store
@@ -13,10 +13,10 @@ from .configuration import FIRST, NOBODY, Configuration, as_data, shard_of
 
 DO, CONFIGURE, RECEIVE, FORGET = "do", "configure", "receive", "forget"
 
-Command: TypeAlias = tuple[str, Any]
+type Command = tuple[str, Any]
 """A kind and its argument: a request, a configuration, (number, shard, contents) or (number, shard)."""
 
-Move: TypeAlias = tuple[int, int]
+type Move = tuple[int, int]
 """The number of the configuration with which a shard moves, and the shard."""
 
 

@@ -13,7 +13,7 @@ from .responses import Pattern, Response, text_of
 class Lines(TcpProtocol):
     """A client for `store` that sends a line of text over TCP, and reads a line: `set {key} {value}`."""
 
-    ok: "Pattern | None" = re.compile(r"^\+?ok\b", re.IGNORECASE)  # The response that acknowledges a write.
+    ok: Pattern | None = re.compile(r"^\+?ok\b", re.IGNORECASE)  # The response that acknowledges a write.
     newline: str = "\n"  # Ends a request.
     until: str | re.Pattern[str] | None = "\n"  # Ends a response. None if the server closes the connection instead.
     greeting: str = ""

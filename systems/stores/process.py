@@ -25,7 +25,7 @@ class Process(StoreProtocol):
 
     command: str
     marker: str = "@response"
-    ok: "Pattern | None" = re.compile(r"^ok\b", re.IGNORECASE)  # The response that acknowledges a write.
+    ok: Pattern | None = re.compile(r"^ok\b", re.IGNORECASE)  # The response that acknowledges a write.
     missing: Pattern = ""  # An empty response to a read means that the key is missing.
 
     has_status_codes: ClassVar[bool] = False

@@ -28,7 +28,7 @@ class ProcessChannel(ProtocolChannel):
 
     closes_after_unknown = False
     _protocol: Process
-    _program: "_Program | None" = None
+    _program: _Program | None = None
 
     def close(self) -> None:
         closed, self._program = self._program, None

@@ -17,10 +17,9 @@ import re
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, NamedTuple, Protocol, TypeAlias
+from typing import Any, ClassVar, Final, Literal, NamedTuple, Protocol
 
 from splitbrain.errors import UsageError
-from splitbrain.support.loading import resolve
 
 from .exchange import Meaning
 from .responses import (
@@ -35,12 +34,10 @@ from .responses import (
     matching_patterns,
 )
 from .values import STORED_VALUE
+lazy from .tls import Tls
 
-if TYPE_CHECKING:
-    from .tls import Tls  # Most clients need no OpenSSL.
-
-Kind: TypeAlias = Literal["read", "write", "append", "cas", "create", "status", "join"]
-Result: TypeAlias = str | bool | None
+type Kind = Literal["read", "write", "append", "cas", "create", "status", "join"]
+type Result = str | bool | None
 """A read returns the value, or None for a missing key. Other requests return whether they succeeded."""
 
 KINDS: Final[tuple[Kind, ...]] = ("read", "write", "append", "cas", "create", "status", "join")
@@ -61,7 +58,7 @@ class Arguments(NamedTuple):
     sequence: int = 0
 
 
-Template: TypeAlias = str | Callable[[Arguments], str]
+type Template = str | Callable[[Arguments], str]
 
 
 class UnrecognizedError(Exception):
@@ -93,8 +90,8 @@ class StoreProtocol:
     status: Template | None = None  # Asks for the server's role. The pattern `leader` recognizes a leader.
     join: Template | None = None  # Adds a server to the cluster.
 
-    value: "Extractor | None" = None
-    ok: "Pattern | None" = None  # None selects the protocol's default. The pattern () matches nothing.
+    value: Extractor | None = None
+    ok: Pattern | None = None  # None selects the protocol's default. The pattern () matches nothing.
     missing: Pattern = ()
     not_leader: Pattern = ()
     mismatch: Pattern = ()  # The condition of `cas` or `create` failed.
@@ -253,11 +250,11 @@ class TcpProtocol(StoreProtocol, ABC):
     """A protocol with one response for each request on a TCP connection."""
 
     keep_alive: bool = True
-    tls: "Tls | None" = None
+    tls: Tls | None = None
 
     def __post_init__(self) -> None:
         super().__post_init__()
-        if self.tls is not None and not isinstance(self.tls, resolve("splitbrain.systems.stores.tls:Tls")):
+        if self.tls is not None and not isinstance(self.tls, Tls):
             raise UsageError(f'{type(self).__name__}(): tls is {self.tls!r:.80}: pass a Tls, as in Tls(ca="ca.pem")')
 
     @abstractmethod

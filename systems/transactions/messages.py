@@ -1,7 +1,5 @@
 """The messages and intervals that transactions add to the sharded store."""
 
-from typing import TypeAlias
-
 from splitbrain.support.units import MILLISECOND
 
 from ..node import Message
@@ -13,7 +11,7 @@ VOTE_TIMEOUT = 150 * MILLISECOND
 BACKOFF = (2 * MILLISECOND, 40 * MILLISECOND)
 """The range of a client's random backoff after a conflict (nanoseconds)."""
 
-Name: TypeAlias = tuple[str, int]
+type Name = tuple[str, int]
 """The ID of a cross-group transaction: its coordinator group and a sequence number. Each attempt has a new ID."""
 
 

@@ -10,16 +10,15 @@ A transaction's keys are known in advance (UW dslabs, lab 4, part 3: read and wr
 """
 
 from collections.abc import Mapping
-from typing import TypeAlias
 
 from ..key_value import Output
 from ..replicated import Scalar
 from ..sharded.configuration import shard_of
 
-Pairs: TypeAlias = tuple[tuple[str, Scalar], ...]
+type Pairs = tuple[tuple[str, Scalar], ...]
 """Keys with their values."""
 
-Argument: TypeAlias = tuple[str | tuple[str, Scalar], ...]
+type Argument = tuple[str | tuple[str, Scalar], ...]
 """Keys, or keys with values."""
 
 FUNCTIONS = frozenset({"multi_get", "multi_put", "swap"})

@@ -1,7 +1,5 @@
 """The messages between clients, the transaction manager and the resource managers."""
 
-from typing import TypeAlias
-
 from ..node import Message
 
 MANAGER = "tm"
@@ -10,10 +8,10 @@ MANAGER = "tm"
 FIRST_BALANCE = 10
 """The initial balance of every account."""
 
-Changes: TypeAlias = tuple[tuple[int, int], ...]
+type Changes = tuple[tuple[int, int], ...]
 """(account, amount) pairs. The amount is 0 for an account that is only read."""
 
-Balances: TypeAlias = tuple[tuple[int, int], ...]
+type Balances = tuple[tuple[int, int], ...]
 """(account, balance) pairs."""
 
 

@@ -1,6 +1,6 @@
 """The resource manager, which holds accounts, votes on changes to them, and applies the decisions."""
 
-from typing import TypeAlias, cast
+from typing import cast
 
 from ..node import Context, Node
 from .messages import (
@@ -20,7 +20,7 @@ from .messages import (
 INQUIRY_INTERVAL = 100_000_000
 """How often a resource manager requests the decisions on its prepared transactions (nanoseconds)."""
 
-State: TypeAlias = tuple[Balances, tuple[tuple[Transaction, bool], ...], Transaction]
+type State = tuple[Balances, tuple[tuple[Transaction, bool], ...], Transaction]
 """The persisted `balances`, `over` and `oldest`."""
 
 

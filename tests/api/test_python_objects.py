@@ -273,7 +273,7 @@ def test_real_processes_run_in_a_notebook_too() -> None:
     """Whose cells run in an event loop, which waits for them."""
 
     async def cell() -> str:
-        test = Test(system="ping_pong", seed=1, world="local", faults="none", operations=5, time=10**9)
+        test = Test(system="ping_pong", seed=1, mode="real", faults="none", operations=5, time=10**9)
         grade = splitbrain.run(test).record.grade
         await asyncio.sleep(0)
         assert asyncio.current_task() is not None
@@ -286,7 +286,7 @@ def test_a_system_of_a_notebook_has_no_processes(monkeypatch: pytest.MonkeyPatch
     monkeypatch.setattr("__main__.mine", catalogue.system("ping_pong"), raising=False)
     assert splitbrain.run(Test(system="__main__:mine", seed=1, operations=5, faults="none")).record.grade == "valid"
     with pytest.raises(UsageError, match="__main__:mine: server processes must be able to import the system"):
-        splitbrain.run(Test(system="__main__:mine", seed=1, world="local"))
+        splitbrain.run(Test(system="__main__:mine", seed=1, mode="real"))
 
 
 @pytest.mark.slow

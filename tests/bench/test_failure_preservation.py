@@ -28,7 +28,7 @@ from splitbrain.reports.model.trace_summary import TraceSummary
 
 pytestmark = pytest.mark.usefixtures("in_tmp_path")
 
-TEST = [STORE, "--world", "simulated", "--seed", "1"]
+TEST = [STORE, "--mode", "simulated", "--seed", "1"]
 SEARCH = ["run", *TEST, "--until-failure", "--seeds", "8", "--shrink"]
 CAMPAIGN = ["campaign", *TEST, "--seeds", "6", "--keep", "1", "--shrink"]
 COMMANDS = {"run": ["run", *TEST, "--shrink"], "search": SEARCH, "campaign": CAMPAIGN}
@@ -87,7 +87,7 @@ def test_no_failure_is_lost_in_a_test_suite(share, monkeypatch):
         server = random_server(seed)
         made = MadeUpRuns(monkeypatch, lambda had, server=server: "lost write" if had else server({*SITES, "kill"}))
         with pytest.raises(AssertionError) as failure:
-            verify(STORE, world="simulated")
+            verify(STORE, mode="simulated")
         assert_failures_reported(made.runs, 1, str(failure.value))
 
 
@@ -129,7 +129,7 @@ def test_an_error_in_any_later_phase_preserves_the_verdict(name, accident, monke
 def test_a_later_error_leaves_a_test_of_a_suite_failed(accident, monkeypatch):
     for _ in with_error_at_each_step(monkeypatch, accident, lambda had: "lost write" if had else "valid"):
         with pytest.raises(AssertionError, match="lost write"):
-            verify(STORE, world="simulated")
+            verify(STORE, mode="simulated")
 
 
 @pytest.mark.slow
@@ -241,7 +241,7 @@ def test_a_campaign_does_not_pass_if_the_rerun_of_a_passing_test_does_not_start(
 def test_a_regression_test_whose_crash_point_is_gone_tries_the_current_ones(flawed, monkeypatch, capsys):
     MadeUpRuns(monkeypatch, lambda had: "lost write" if flawed in had else "valid")
     kill = Fault(family="kill", at=Trigger(moment="point", type="remove journal"), lasts="1s")
-    kept = Test(STORE, world="simulated", schedule=[kill], requests=[Request("read", "x", thread=0, at="1s")])
+    kept = Test(STORE, mode="simulated", schedule=[kill], requests=[Request("read", "x", thread=0, at="1s")])
     if flawed:
         with pytest.raises(AssertionError, match="lost write"):
             verify(kept)
@@ -266,7 +266,7 @@ def test_a_run_that_is_interrupted_after_its_violation_has_failed(name, finder):
 @pytest.mark.parametrize(("family", "delay", "is_tolerated"), [("power", "1ms", True), ("disk.torn", 0, False)])
 def test_beyond_tolerance_a_tolerated_fault_does_not_explain_a_crash(family, delay, is_tolerated):
     faults, options = [Fault(family=family, at="200ms", lasts="100ms", delay=delay)], {"flaw": "never-restarts"}
-    result = run(STORE, world="simulated", faults=faults, options=options, time="1s", beyond_tolerance=True)
+    result = run(STORE, mode="simulated", faults=faults, options=options, time="1s", beyond_tolerance=True)
     assert (result.grade == "crashed") == is_tolerated
     assert bool(result.record.ignored) != is_tolerated
     assert set(result.record.ignored) <= set(result.record.warnings)

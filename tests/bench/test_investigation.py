@@ -32,7 +32,7 @@ from splitbrain.support.units import SECOND
 
 pytestmark = pytest.mark.usefixtures("in_tmp_path")
 
-TEST = [STORE, "--world", "simulated", "--seed", "1"]
+TEST = [STORE, "--mode", "simulated", "--seed", "1"]
 
 
 def fake_runs(monkeypatch, needs=("kill",), step=lambda phase: None):
@@ -164,8 +164,8 @@ def test_the_time_of_a_server_that_still_runs_counts():
 
 def test_a_shrink_attempt_that_only_loses_liveness_is_shown_with_its_doubt(monkeypatch):
     fake_runs(monkeypatch)
-    first = run(STORE, "first", world="simulated")
-    trial = run(STORE, world="simulated", requests=[Request("read", "x", thread=0)])
+    first = run(STORE, "first", mode="simulated")
+    trial = run(STORE, mode="simulated", requests=[Request("read", "x", thread=0)])
     lost = Liveness(promised=True, met=False, sentence="no read was ok")
     investigation = Investigation()
     investigation.record(replace(trial, record=msgspec.structs.replace(trial.record, grade="invalid", liveness=lost)))
@@ -175,7 +175,7 @@ def test_a_shrink_attempt_that_only_loses_liveness_is_shown_with_its_doubt(monke
 
 def test_a_saving_rerun_that_fails_differently_is_reported(monkeypatch):
     fake_runs(monkeypatch)
-    first = run(STORE, world="simulated")
+    first = run(STORE, mode="simulated")
     lost = Liveness(promised=True, met=False, sentence="no read was ok")
     rerun = replace(first, verdicts=(), record=msgspec.structs.replace(first.record, liveness=lost))
     investigation = Investigation()
@@ -225,7 +225,7 @@ def test_an_internal_error_after_a_failure_prints_its_traceback_on_request(monke
 @pytest.mark.parametrize(("anomaly", "others"), [("stale read", 0), (UNNAMED, 0), ("dirty read", 1)])
 def test_a_shrink_attempt_is_another_failure_only_if_its_anomaly_is_clearly_different(anomaly, others, monkeypatch):
     fake_runs(monkeypatch, needs=())
-    first = run(STORE, world="simulated", requests=[Request("read", "x", thread=0)])
+    first = run(STORE, mode="simulated", requests=[Request("read", "x", thread=0)])
     verdict, investigation = first.verdicts[0], Investigation()
     renamed = replace(verdict, evidence=(replace(verdict.evidence[0], anomaly=anomaly),))
     investigation.record(replace(first, verdicts=(renamed,)))

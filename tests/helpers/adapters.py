@@ -10,8 +10,8 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from splitbrain import (
+    Adapter,
     Calls,
-    Database,
     Group,
     Model,
     Repeat,
@@ -61,7 +61,7 @@ class Client:
         return answer
 
 
-class Plain(Database):
+class Plain(Adapter):
     ports = (7000,)
     refused = (NotYetError,)
     opens_after = 0

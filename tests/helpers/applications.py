@@ -11,7 +11,7 @@ import time
 from dataclasses import replace
 from itertools import count
 
-from splitbrain import Calls, Check, ContractError, Database, Group, Repeat, Request, Verdict, Workload, external
+from splitbrain import Adapter, Calls, Check, ContractError, Group, Repeat, Request, Verdict, Workload, external
 
 WORK = "for job in new/*; do [ -e $job ] && mv $job done && echo finished job ${job#new/}; done"
 
@@ -36,7 +36,7 @@ class Client:
         (self.folder / str(op.input)).touch()
 
 
-class Jobs(Database):
+class Jobs(Adapter):
     """The worker begins after 15 seconds, and then takes the jobs every two seconds."""
 
     groups = {"api": Group(1, clients=False), "worker": Group(1, clients=False, hosts=("job-runner",))}
@@ -142,7 +142,7 @@ class Asserts(Jobs):
             print(json.dumps({"antithesis_assert": entry | {"details": {"job": op.input}}}), file=file)
 
 
-class OnRedis(Database):
+class OnRedis(Adapter):
     groups = {"cache": Group(1, database="redis"), "worker": Group(1, clients=False)}
 
     def commands(self, site):

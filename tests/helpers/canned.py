@@ -15,7 +15,7 @@ class Canned:
         self._peers: list[socket.socket] = []
         self.dialled: list[tuple[str, int]] = []
 
-    def __enter__(self) -> "Canned":
+    def __enter__(self) -> Canned:
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -5,7 +5,7 @@ from functools import partial
 from importlib.util import find_spec
 from pathlib import Path
 
-from splitbrain import Database, Tolerance, Unknown, external
+from splitbrain import Adapter, Tolerance, Unknown, external
 
 PROGRAM = Path(__file__).parents[1] / "bench" / "runtimes" / "tracer" / "traced_programs" / "embedded_store.py"
 MODULES = {
@@ -33,7 +33,7 @@ class Client:
         return None if op.f == "add" else [int(word) for word in answer.split()]
 
 
-class EmbeddedStore(Database):
+class EmbeddedStore(Adapter):
     ports = (7100,)
 
     def commands(self, site):

@@ -18,7 +18,7 @@ from pika.spec import Channel, Confirm, Connection
 
 
 class Peer(socketserver.StreamRequestHandler):
-    server: "FailingServer"
+    server: FailingServer
     disable_nagle_algorithm = True
 
     def handle(self) -> None:

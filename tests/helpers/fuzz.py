@@ -178,7 +178,7 @@ def verdicts(count: int, seed: int, samples: Sequence[bytes] = SAMPLES) -> Itera
             found = _check(path)
             yield found.get("grade", "refused"), time.process_time() - begun
             if found.get("verdict") in ("valid", "vacuous", "invalid") and found["operations"] < 50:
-                again = _check(path, "--engine", "porcupine", "--configurations", "10000")
+                again = _check(path, "--engine", "porcupine", "--max-states", "10000")
                 assert again["verdict"] in ("unknown", found["verdict"]), (path.read_bytes(), found, again)
 
 

@@ -17,13 +17,13 @@ DIRECTORY = Path("runs/ping_pong")
 RESULTS = DIRECTORY / "results.jsonl"
 
 
-def start_campaign(*more: str) -> "subprocess.Popen[bytes]":
+def start_campaign(*more: str) -> subprocess.Popen[bytes]:
     """Begin the campaign, or go on with it. All its tests fail, and it keeps examples."""
     command = [sys.executable, "-m", "splitbrain", "campaign", *SYSTEM, "--seeds", str(SEEDS), "--keep", str(KEPT)]
     return subprocess.Popen([*command, *more], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
 
-def wait_for_random_progress(process: "subprocess.Popen[bytes]", seed: int) -> None:
+def wait_for_random_progress(process: subprocess.Popen[bytes], seed: int) -> None:
     """Wait until as many tests are over as the seed says, then a little: after the last test, examples are kept."""
     chance = random.Random(seed)
     wanted = chance.randint(1, SEEDS)
@@ -47,6 +47,6 @@ def require_complete() -> None:
     assert all((path / "report.html").exists() and f'href="{path.name}/report.html"' in page for path in kept)
 
 
-def _wait(process: "subprocess.Popen[bytes]", seconds: float) -> None:
+def _wait(process: subprocess.Popen[bytes], seconds: float) -> None:
     with suppress(subprocess.TimeoutExpired):
         process.wait(seconds)

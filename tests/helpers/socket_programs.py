@@ -49,7 +49,7 @@ class Pair:
     answer: Any
 
     @classmethod
-    async def open(cls, port: int) -> "Pair":
+    async def open(cls, port: int) -> Pair:
         pair, arrived = cls(), asyncio.Queue[Any]()
         pair.server = await asyncio.start_server(lambda *ends: arrived.put_nowait(ends), HERE, port)
         pair.reader, pair.writer = await asyncio.open_connection(HERE, port)

@@ -55,7 +55,7 @@ class Recorded:
     def __getattr__(self, name: str) -> Any:
         return getattr(self.real if hasattr(self.real, name) else self.connection, name)
 
-    def cursor(self) -> "Recorded":
+    def cursor(self) -> Recorded:
         return self
 
     def close(self) -> None:
@@ -75,7 +75,7 @@ class Recorded:
     def executemany(self, sql: str, parameters: Any) -> None:
         self.execute(sql, parameters, self.real.executemany)
 
-    def execute(self, sql: str, parameters: Any = (), send: Any = None) -> "Recorded":
+    def execute(self, sql: str, parameters: Any = (), send: Any = None) -> Recorded:
         recording, sql = self.recording, sql.replace("?", self.placeholder)
         is_lost = sql == "commit" and self.has_transfer and recording.is_lossy
         recording.is_lossy &= not is_lost

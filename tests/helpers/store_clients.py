@@ -43,7 +43,7 @@ class Servers:
         self.requests: list[bytes] = []
         self.connections = 0
 
-    def __call__(self, address: str, port: int, timeout: float) -> "Link":
+    def __call__(self, address: str, port: int, timeout: float) -> Link:
         name = next(name for name, its in ADDRESSES.items() if its == address)
         if name not in self.responses:
             raise ConnectionRefusedError

@@ -3,13 +3,10 @@
 import signal
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import TypeVar
 
 import pytest
 
 from splitbrain.support import threads
-
-T = TypeVar("T")
 
 
 @contextmanager
@@ -19,7 +16,7 @@ def thread_count(count: int) -> Iterator[None]:
         yield
 
 
-def result_for_any_thread_count(compute: Callable[[], T]) -> T:
+def result_for_any_thread_count[T](compute: Callable[[], T]) -> T:
     """Return the result with one thread, after asserting that two and eight threads give the same."""
     with thread_count(1):
         expected = compute()

@@ -26,7 +26,7 @@ CORRECTED = {
 read was taken to prove a loss."""
 NOW_READ = {'splitbrain check "$U/histories/worker.json"': 0}
 """Files that a release refused, with the exit code that the release gave them once their fields were named."""
-NOW_CRASHES = '"$U/tested_ledger.py" --world simulated --faults "$U/plan.json"'
+NOW_CRASHES = '"$U/tested_ledger.py" --mode simulated --faults "$U/plan.json"'
 """This server appends behind the zeros that ext4 can leave in its log, and then cannot read the log. It passes only on
 the former disk, which left none."""
 READS_LATEST = re.compile(" latest|replay --")
@@ -43,7 +43,7 @@ def commands() -> Iterator[object]:
             code, _, command = line.partition(" ")
             if code != "#":
                 script = f"{before}; {command}" if READS_LATEST.search(command) and "&&" not in command else command
-                marks = [needs_tracer] if "--world simulated" in script else []
+                marks = [needs_tracer] if "--mode simulated" in script else []
                 expected = NOW_READ.get(command, int(code))
                 if NOW_CRASHES in command and code == "0":
                     yield pytest.param(release, script, 1, id=f"{release.name} with zeros {command}", marks=marks)

@@ -2,7 +2,6 @@
 
 import hashlib
 import json
-import sys
 from pathlib import Path
 
 import msgspec
@@ -22,12 +21,11 @@ HASHES = json.loads((HERE / "event_hashes.json").read_text())
 """For each system, the hash of all events with the seeds 1, 2 and 3 of the first planner."""
 SECOND_PLANNER = json.loads((HERE / "second_planner.json").read_text())
 """Hashes from release 0.4. `plans` are those of ten seeds, by system and faults. `events` are by system and seed."""
-if sys.version_info >= (3, 12):  # Services run on Python's own asyncio, so 0.4 also has other events there.
-    SECOND_PLANNER["events"] |= SECOND_PLANNER["events_since_python_3.12"]
+SECOND_PLANNER["events"] |= SECOND_PLANNER["events_since_python_3.12"]
 
 
 def hash_of_plans(system, faults):
-    network = "namespaces" if splitbrain.Test(system).world == "local" else "loopback"  # `auto` depends on the machine
+    network = "namespaces" if splitbrain.Test(system).mode == "real" else "loopback"  # `auto` depends on the machine
     tests = [splitbrain.Test(system, seed=seed, faults=faults, planner=2, network=network) for seed in range(10)]
     plans = [plan_of(test).faults for test in tests]
     fields = [{name: value for name, value in msgspec.to_builtins(each).items() if value} for each in sum(plans, ())]

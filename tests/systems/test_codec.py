@@ -25,8 +25,8 @@ class Batch(Message, frozen=True):
 
 
 class Tree(Message, frozen=True):
-    left: "Tree | None" = None
-    right: "Tree | None" = None
+    left: Tree | None = None
+    right: Tree | None = None
 
 
 class Base(Node):
@@ -34,13 +34,13 @@ class Base(Node):
 
 
 class Server(Base):
-    def on_Batch(self, ctx: Context, src: str, msg: "Batch") -> None: ...
+    def on_Batch(self, ctx: Context, src: str, msg: Batch) -> None: ...
 
     def on_timer_tick(self, ctx: Context) -> None: ...
 
 
 class Dotted(Node):
-    def on_Tree(self, ctx: Context, src: str, msg: "Forest.Tree") -> None: ...  # type: ignore[valid-type]
+    def on_Tree(self, ctx: Context, src: str, msg: Forest.Tree) -> None: ...  # type: ignore[valid-type]
 
 
 class Forest:

@@ -6,12 +6,10 @@ import re
 from collections.abc import Callable
 from concurrent.futures import Future
 from importlib import import_module
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from splitbrain.errors import UsageError
 from splitbrain.support.installation import install_command
-
-T = TypeVar("T")
 
 CALL_TIMEOUT_SECONDS: Final = 10
 ADDRESS: Final = re.compile(r"(?:(?:tcp|tls)://)?(?:\[[^]]+\]|[^/:\[\]]+):\d+")
@@ -35,7 +33,7 @@ def connect(address: str) -> Any:
         raise UsageError(f"{address}: no Dask scheduler responds: {error}") from None
 
 
-def start_call(client: Any, worker: str, function: Callable[..., T], *arguments: object) -> Future[T]:
+def start_call[T](client: Any, worker: str, function: Callable[..., T], *arguments: object) -> Future[T]:
     """Call a function on one worker, outside its task queue. `Client.run` would wait forever for a frozen worker."""
 
     async def call() -> T:

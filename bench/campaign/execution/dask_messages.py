@@ -10,7 +10,7 @@ import shutil
 import tarfile
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Final, TypeAlias
+from typing import Final
 
 import msgspec
 
@@ -28,7 +28,7 @@ BATCH_SECONDS: Final = 2.0
 TOPIC: Final = "splitbrain"
 """The Dask event topic on which workers publish a failure before its job ends."""
 
-Directories: TypeAlias = dict[str, bytes]
+type Directories = dict[str, bytes]
 """Packed run directories, by their paths on the coordinator."""
 
 
@@ -94,8 +94,7 @@ def unpack(files: bytes, directory: Path) -> None:
     unfinished = directory.with_name(f".{directory.name}.part")
     try:
         with tarfile.open(fileobj=io.BytesIO(files)) as archive:
-            archive.extraction_filter = getattr(tarfile, "tar_filter", None)  # Added in Python 3.11.4.
-            archive.extractall(unfinished)
+            archive.extractall(unfinished, filter="tar")
         shutil.rmtree(directory, ignore_errors=True)  # An incomplete copy may exist.
         unfinished.rename(directory)
     except OSError as error:

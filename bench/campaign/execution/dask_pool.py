@@ -139,7 +139,7 @@ class Cluster:
             self.__exit__(None, None, None)
             raise
 
-    def __enter__(self) -> "Cluster":
+    def __enter__(self) -> Cluster:
         return self
 
     def __exit__(

@@ -19,6 +19,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, Final
+lazy import fcntl
 
 import msgspec
 from msgspec.structs import replace
@@ -44,7 +45,7 @@ CACHED_BUNDLES: Final = 4
 ABANDONED_AFTER_SECONDS: Final = 3600
 """Seconds without a batch after which a campaign is assumed to have been killed."""
 
-_sessions: Final[dict[str, "_Session"]] = {}
+_sessions: Final[dict[str, _Session]] = {}
 
 
 def set_up(message: bytes, archive: bytes | None = None) -> bytes:
@@ -272,8 +273,6 @@ def _machine_lock(job: Job) -> Iterator[None]:
     if sys.platform != "linux":  # Only tests of real processes must be alone, and they need Linux.
         yield
         return
-    import fcntl
-
     with open(root().with_suffix(".lock"), "a") as file:
         fcntl.flock(file, fcntl.LOCK_EX if job.is_real_time else fcntl.LOCK_SH)
         yield

@@ -70,6 +70,9 @@ from ...time_budget import OutOfTime, TimeBudget
 from ...verdict_guard import VerdictGuard
 from .confirmation import TIME_LIMIT_FACTOR, Confirmation, FailureToConfirm, confirm
 from .row import ERROR, NOT_STARTED, Arcs, FailureFields, RerunRow, ResultRow
+lazy from ...shrinking.shrinker import shrink_to_required_kinds
+lazy from ...shrinking.stored_run import shrink_and_save
+lazy from .code_coverage import traced
 
 OUT_OF_TIME: Final = "the campaign ran out of time"
 
@@ -156,8 +159,6 @@ def run_job(
     runner = _JobRunner(job, progress, early, on_note)
     if not job.coverage:
         return runner.execute(on_result)
-    from .code_coverage import traced  # coverage.py is slow to load
-
     arcs: Arcs = {}
     with traced(job.test, arcs):
         row = runner.execute(on_result)
@@ -425,8 +426,6 @@ def _shrink(job: Job, result: RunResult, elapsed_seconds: float, investigation: 
 
     Time is reserved for tracing and saving the shrunk run, which is faster than it was for the original.
     """
-    from ...shrinking.stored_run import shrink_and_save  # Most jobs do not need this import.
-
     if not result.found_by or result.directory is None or result.unwritten:
         return "the run could not be saved"
     # Subtract the time already spent, and reserve half as much again.
@@ -442,8 +441,6 @@ def _shrink(job: Job, result: RunResult, elapsed_seconds: float, investigation: 
 
 def _required_faults(job: Job, result: RunResult, investigation: Investigation) -> list[Effect] | None:
     """Return the faults of a run with only the kinds that the failure needs, or None if none was found."""
-    from ...shrinking.shrinker import shrink_to_required_kinds  # Most jobs do not need this import.
-
     investigation.time_budget = TimeBudget(job.kinds_seconds or inf, job.wall_seconds or inf)
     smallest = shrink_to_required_kinds(result, investigation)
     return None if smallest is None else faults_before_failure(smallest)

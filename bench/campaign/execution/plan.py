@@ -44,7 +44,7 @@ class CampaignPlan(msgspec.Struct, frozen=True, kw_only=True):
             ", ".join(filter(None, (variant(each.bug, each.options), *_differences(each, tests)))) for each in tests
         ]
 
-    def from_seed(self, seed: int) -> "CampaignPlan":
+    def from_seed(self, seed: int) -> CampaignPlan:
         """Return a copy in which every test starts at this seed."""
         return replace(self, tests=tuple(replace(job, test=replace(job.test, seed=seed)) for job in self.tests))
 

@@ -19,7 +19,7 @@ from dataclasses import dataclass
 from io import BufferedReader
 from pathlib import Path
 from types import TracebackType
-from typing import IO, Final, TypeAlias, cast
+from typing import IO, Final, cast
 
 import msgspec
 
@@ -34,6 +34,7 @@ from .forked import ForkedWorker
 from .job import Job, row_without_result
 from .row import DIED, INTERRUPTED, OUT_OF_MEMORY, TIMED_OUT, ResultRow
 from .worker import EARLY, NOTE, PROGRESS, SLOW_RUN
+lazy from ...runtimes.processes.throttling import process_tree  # It needs Unix.
 
 LIMIT_CHECK_SECONDS: Final = 0.5
 """Seconds between checks of the time and memory limits."""
@@ -48,7 +49,7 @@ MODULE: Final = f"{__package__}.worker"
 WINDOWS: Final = sys.platform == "win32"
 """Windows cannot wait for several pipes, nor send Ctrl-C to one process."""
 
-Forking: TypeAlias = Callable[[], AbstractContextManager[object]]
+type Forking = Callable[[], AbstractContextManager[object]]
 
 
 @dataclass(frozen=True)
@@ -118,7 +119,7 @@ class Pool:
         self._selector = selectors.DefaultSelector()
         self._last_limit_check = time.monotonic()
 
-    def __enter__(self) -> "Pool":
+    def __enter__(self) -> Pool:
         return self
 
     def __exit__(
@@ -173,7 +174,7 @@ class Pool:
             worker.attempts_left = 1  # This includes the current attempt, so the job is not retried.
             worker.interrupt()
 
-    def _handle_output(self, worker: "_Worker") -> ResultRow | None:
+    def _handle_output(self, worker: _Worker) -> ResultRow | None:
         """Read from a worker. Return its job's final row, or None if no job has finished."""
         lines = worker.lines()
         if lines is None:
@@ -201,7 +202,7 @@ class Pool:
             self._slow_systems.add(job.test.system)
             self._on_slow_run(note)
 
-    def _handle_exit(self, worker: "_Worker") -> ResultRow | None:
+    def _handle_exit(self, worker: _Worker) -> ResultRow | None:
         """Retry the job of a worker that has died, or return its final row."""
         if worker not in self._working:  # It was killed while idle.
             self._stop_worker(worker)
@@ -219,7 +220,7 @@ class Pool:
         sentence = f"the process ended {describe_exit_code(code)}" + (f": {error_text}" if error_text else "")
         return worker.last_row(row_without_result(job, DIED, sentence))
 
-    def _enforce_limits(self, worker: "_Worker") -> ResultRow | None:
+    def _enforce_limits(self, worker: _Worker) -> ResultRow | None:
         """If the job exceeds a limit, kill its worker and return its row."""
         job = worker.job
         limit = job.time_limit(self._limits.seconds)
@@ -240,7 +241,7 @@ class Pool:
         self._stop_worker(worker)
         return worker.last_row(row_without_result(job, grade, sentence))
 
-    def _stop_worker(self, worker: "_Worker", grace_seconds: float = 0.0) -> tuple[int, str]:
+    def _stop_worker(self, worker: _Worker, grace_seconds: float = 0.0) -> tuple[int, str]:
         """Stop a worker and clean up its servers. Return its exit code and error message."""
         alone = worker in self._working and worker.job.is_real_time
         for workers in (self._working, self._free):
@@ -315,8 +316,6 @@ class _Worker:
         """Return the job's CPU seconds, including child processes, or 0 if unavailable."""
         if sys.platform != "linux":
             return 0.0
-        from ...runtimes.processes.throttling import process_tree  # It needs Unix.
-
         return (
             sum(cpu_seconds_of(each.pid, ended_children=True) for each in process_tree(self._process.pid)) - self._cpu
         )
@@ -368,7 +367,7 @@ def _through_socket(pipe: IO[bytes]) -> IO[bytes]:
         return reader.makefile("rb")
 
 
-def _spawn_worker(log: IO[bytes], project: Project) -> "subprocess.Popen[bytes]":
+def _spawn_worker(log: IO[bytes], project: Project) -> subprocess.Popen[bytes]:
     """Start a worker in a new Python interpreter."""
     for_worker = {"PYTHONHASHSEED": "0", **project.child_variables()}
     for_servers = {"PYTHONHASHSEED": os.environ.get("PYTHONHASHSEED"), "PYTHONPATH": project.exported_path()}

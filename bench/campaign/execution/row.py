@@ -1,6 +1,6 @@
 """The stored result of one test of a campaign, which is one line of `results.jsonl`."""
 
-from typing import Final, Literal, Self, TypeAlias
+from typing import Final, Literal, Self
 
 import msgspec
 from msgspec.structs import asdict, replace
@@ -48,10 +48,10 @@ INCONCLUSIVE: Final = ("unknown", "vacuous", "inert")
 SLOW_EXAMPLE_SECONDS: Final = 120
 """The CPU time from which a job is a poor example, even if it has few operations."""
 
-Arcs: TypeAlias = dict[str, list[tuple[int, int]]]
+type Arcs = dict[str, list[tuple[int, int]]]
 """The executed line transitions of each file, as (from, to) pairs in the format of coverage.py."""
 
-RerunPurpose: TypeAlias = Literal["example", "plan", "test", "measure", "second"]
+type RerunPurpose = Literal["example", "plan", "test", "measure", "second"]
 """The purpose of a rerun.
 
 - example: a stored example with its original seed.
@@ -72,7 +72,7 @@ class FailureFields(msgspec.Struct, frozen=True):
     failed_at: int
 
     @classmethod
-    def of(cls, failure: Failure) -> "FailureFields":
+    def of(cls, failure: Failure) -> FailureFields:
         return cls(failure.key, failure.origin, failure.name, failure.cause, failure.operation, failure.time)
 
 
@@ -137,7 +137,7 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
     formerly: str = ""
     shrinking: str | msgspec.UnsetType = msgspec.UNSET
     key: str = ""
-    others: "tuple[RerunRow, ...] | msgspec.UnsetType" = msgspec.UNSET
+    others: tuple[RerunRow, ...] | msgspec.UnsetType = msgspec.UNSET
     effort: SearchCost | msgspec.UnsetType = msgspec.UNSET
     origin: Origin | None = None
     """None if the run has not failed, or a release up to 0.7 stored the row. Then the next three are empty too."""

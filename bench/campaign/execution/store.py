@@ -17,7 +17,7 @@ from contextlib import suppress
 from itertools import count
 from pathlib import Path
 from types import TracebackType
-from typing import IO, TypeVar
+from typing import IO
 
 import msgspec
 
@@ -32,8 +32,6 @@ from ...storage.campaign_directories import Labels, ResultSizes, directories_by_
 from ...storage.file_names import CAMPAIGN, HELD, RERUNS, ROWS
 from .plan import CampaignPlan
 from .row import VERSION, RerunRow, ResultRow
-
-R = TypeVar("R", bound=ResultRow)
 
 
 class CampaignMetadata(Labels, frozen=True, kw_only=True):
@@ -64,7 +62,7 @@ class RowWriter:
         self._size = _complete_size(self._path)
         self._file.truncate(self._size)  # Drop an incomplete last line.
 
-    def __enter__(self) -> "RowWriter":
+    def __enter__(self) -> RowWriter:
         return self
 
     def __exit__(
@@ -148,14 +146,14 @@ def read_reruns(directory: Path) -> Iterator[RerunRow]:
     return _read(directory / RERUNS, RerunRow)
 
 
-def _with_legacy_doubts(row: R) -> R:
+def _with_legacy_doubts[R: ResultRow](row: R) -> R:
     """Recover `doubts` and `ignored` from the messages of a row that was stored before those fields existed."""
     if row.doubts or row.ignored:
         return row
     return msgspec.structs.replace(row, **stored_text.states_of(row.sentence, row.run_warnings))
 
 
-def _read(path: Path, kind: type[R]) -> Iterator[R]:
+def _read[R: ResultRow](path: Path, kind: type[R]) -> Iterator[R]:
     decode = msgspec.json.Decoder(kind).decode
     try:
         with open(path, "rb") as file:

@@ -11,7 +11,7 @@ import sys
 from collections.abc import Callable, Mapping
 from select import select
 from time import monotonic
-from typing import Final, TypeAlias
+from typing import Final
 
 import msgspec
 
@@ -36,7 +36,7 @@ SLOW_RUN: Final = b"~"
 PROGRESS: Final = b"%"
 PROGRESS_INTERVAL_SECONDS: Final = 0.2
 
-Send: TypeAlias = Callable[[ResultRow | Progress | str, bytes], None]
+type Send = Callable[[ResultRow | Progress | str, bytes], None]
 
 
 def main(parent: int, variables: Mapping[str, str | None]) -> None:

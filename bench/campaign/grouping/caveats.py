@@ -65,14 +65,14 @@ class CaveatCounts:
         """Return the caveats that no other run has made up for."""
         return self._totals(key for key in self._counts if not self._is_covered(key))
 
-    def _is_covered(self, key: "_Key") -> bool:
+    def _is_covered(self, key: _Key) -> bool:
         if key.fault:
             return key.fault in self._faults[key.test_index].names
         if key.code == "no-failover":
             return key.system in self._failed_over
         return key.code == "fault-never-fired" and self._faults[key.test_index].have_all_fired
 
-    def _totals(self, keys: "Iterable[_Key]") -> list[CaveatCount]:
+    def _totals(self, keys: Iterable[_Key]) -> list[CaveatCount]:
         groups = defaultdict(list)
         for key in sorted(keys):
             groups[key.system, key.code, key.fault].append(key)

@@ -13,7 +13,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 from msgspec import UNSET
 
@@ -30,7 +30,6 @@ from .signature import FailureSignature
 from .statuses import Status
 from .tally import ConfigurationKey, SignatureBucket, Tally
 
-T = TypeVar("T")
 RunLocator = Callable[[ResultRow], Path | None]
 """Returns the directory of a saved run."""
 VAGUENESS: Final = {UNDECIDED: 1, UNNAMED: 2}
@@ -260,7 +259,7 @@ def _fault_kinds(families: Iterable[Family]) -> set[str]:
     return {"kill" if fault_type.kills else fault_type.name.partition(".")[0] for fault_type in types}
 
 
-def _sum(counters: Iterable[Counter[T]]) -> Counter[T]:
+def _sum[T](counters: Iterable[Counter[T]]) -> Counter[T]:
     """Sum the counters. Unlike `+`, preserve zero counts, which mark failures seen only in reruns."""
     total: Counter[T] = Counter()
     for each in counters:

@@ -7,9 +7,9 @@
 - not tested: The campaign no longer tests its system.
 """
 
-from typing import Final, Literal, TypeAlias, get_args
+from typing import Final, Literal, get_args
 
-Status: TypeAlias = Literal["new", "back", "still there", "not seen", "no verdict", "known", "gone", "not tested"]
+Status = Literal["new", "back", "still there", "not seen", "no verdict", "known", "gone", "not tested"]
 STATUSES: Final[tuple[Status, ...]] = get_args(Status)
 """In display order."""
 FAILING: Final = ("new", "back", "still there", "not seen")

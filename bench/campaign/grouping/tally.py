@@ -33,6 +33,7 @@ from ..execution.row import INCONCLUSIVE, Arcs, ResultRow
 from .caveats import CaveatCounts
 from .signature import FailureSignature, is_known
 from .tried import TriedFeatures
+lazy from .branch_coverage import branches
 
 GRADES: Final = ("valid", "invalid", "crashed", "inconclusive")
 """The columns that the summary table always has. Others are added when a run needs them."""
@@ -307,8 +308,6 @@ class Tally:
         """The branch coverage of each measured system. It is cached, so read it only after the last run."""
         if not self._arcs:
             return {}
-        from .branch_coverage import branches  # coverage.py is slow to load
-
         return {system: branches(arcs) for system, arcs in sorted(self._arcs.items())}
 
     @property

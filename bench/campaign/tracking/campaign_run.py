@@ -3,7 +3,6 @@
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from pathlib import Path
-from typing import TypeVar
 
 from msgspec import UNSET
 from msgspec.structs import replace
@@ -18,8 +17,6 @@ from ..grouping.tally import SignatureBucket, Tally
 from .failure_db import Example, FailureDatabase
 from .resolution import Outcome
 from .tracker import FailureTracker, trackers_of
-
-Row = TypeVar("Row", bound=ResultRow)
 
 
 class CampaignRun:
@@ -58,7 +55,7 @@ class CampaignRun:
             return False
         return is_reduced(row.test) or (row.origin, row.failed_at) == (example.origin, example.failed_at)
 
-    def with_assumed_kinds(self, row: Row) -> Row:
+    def with_assumed_kinds[Row: ResultRow](self, row: Row) -> Row:
         """Let a violation whose required faults are untested join a group, if its run had the faults of that group."""
         if row.fault_kinds is UNSET or row.group_kinds is not None:
             return row
@@ -91,7 +88,7 @@ class CampaignRun:
             self.tally.update_age(bucket)
         return self.tally.add_rerun(row)
 
-    def read(self) -> "CampaignRun":
+    def read(self) -> CampaignRun:
         """Count all stored rows. Raises RunDirectoryError if they cannot be read."""
         for rows in (read_reruns(self.directory), read_rows(self.directory)):
             for row in rows:

@@ -151,7 +151,7 @@ def _is_about_extra_fields(ambiguity: Ambiguity) -> bool:
     return doubt is not None and doubt.is_of_extra_field and {flag for flag, _ in ambiguity.default} == {"none"}
 
 
-def _alternatives_for_extra_fields(search: "_InterpretationSearch", asked: Sequence[Ambiguity]) -> list[Alternative]:
+def _alternatives_for_extra_fields(search: _InterpretationSearch, asked: Sequence[Ambiguity]) -> list[Alternative]:
     """Offer to ignore all the fields at once, and each other meaning that is a condition or changes the verdict."""
     ignore_all = {key: value for ambiguity in asked for key, value in ambiguity.default.items()}
     irrelevant = search.alternative("all irrelevant" if len(asked) > 1 else "irrelevant", ignore_all)

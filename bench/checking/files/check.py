@@ -25,6 +25,7 @@ from splitbrain.reports.formatting.clients import names_in_file, with_client_nam
 from splitbrain.reports.formatting.labels import verdict_name
 from splitbrain.support.advice import advice_for_python
 from splitbrain.support.units import Duration
+lazy from splitbrain.histories.dictionaries import are_records, from_records_with
 
 from ..stages import COUNTEREXAMPLE_STAGE
 from .check_history import CheckOptions, CheckResult, check_history
@@ -130,11 +131,8 @@ def _history_or_path(history: Any, check_options: CheckOptions) -> str | History
         return _with_options(history, check_options)
     if hasattr(history, "itertuples"):
         return load_for_level(partial(from_pandas_with, history), check_options)
-    if isinstance(history, list | tuple | deque | Iterator):
-        from splitbrain.histories.dictionaries import are_records, from_records_with  # Rarely needed.
-
-        if are_records(records := list(history)):
-            return load_for_level(partial(from_records_with, records), check_options)
+    if isinstance(history, list | tuple | deque | Iterator) and are_records(records := list(history)):
+        return load_for_level(partial(from_records_with, records), check_options)
     raise argument_error(
         "check() takes a splitbrain.History or the path of a file", history, conversion_advice(history)
     )

@@ -15,7 +15,8 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from functools import cache, partial
 from itertools import chain
-from typing import TYPE_CHECKING, Any
+from typing import Any
+lazy from pathlib import Path
 
 from msgspec import Struct
 from msgspec.structs import astuple, replace
@@ -54,6 +55,9 @@ from splitbrain.histories.source import Truncation
 from splitbrain.histories.store import load_content
 from splitbrain.histories.time_limit import RECORDS_PER_CHECK, OutOfTimeError, time_limit
 from splitbrain.support.advice import TIME_OPTION, Advice, spelled
+lazy from splitbrain.checkers.models.contract import diagnose_step
+lazy from splitbrain.checkers.models.user_models import adapt_to_custom_model, fits
+lazy from splitbrain.reports.model.record import RunRecord
 
 from ...storage.file_names import HISTORY
 from ..stages import Verdicts, check_in_stages
@@ -76,13 +80,19 @@ from .missing_times import load_for_level
 from .options import CheckOptions as CheckOptions
 from .rereading import queue_names, reread_for, with_queue_names, workload_names
 from .unchecked_responses import with_ignored_responses
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from splitbrain.reports.model.record import RunRecord
-
-    from .ambiguous_input import Alternative, Comparison
+lazy from ...storage.run_directory import read_record
+lazy from ..guarded_checker import error_verdict
+lazy from .ambiguous_input import Alternative, Comparison, InterpretationGrade, compare_interpretations
+lazy from .assumptions import (
+    assumption_about_deletes,
+    assumption_about_keyed_queues,
+    assumption_about_priorities,
+    assumption_about_versions,
+    doubtful_assumption,
+)
+lazy from .guessed_client import client_alternatives, confirms_guess
+lazy from .jepsen_stores import checkers_of_store
+lazy from .truncated_files import certain_verdicts, confirmed_results
 
 
 def check_history(
@@ -157,14 +167,12 @@ class _Check(Struct, frozen=True):
     options: CheckOptions
     budget: Budget
     name: str
-    run_dir: "Path | None" = None
+    run_dir: Path | None = None
 
     def confirmed_results(self, source: History) -> Iterator[CheckResult]:
         """Like `results`, but a failure must not depend on a last line that may be truncated."""
         if source.source.last_line is None or source.source.last_line.is_ignored:
             return self.results(source)
-        from .truncated_files import confirmed_results
-
         clock = Deadline(self.budget)  # Both checks share the time.
         unknown = partial(self.unknown_result, source, source.reading)
         return confirmed_results(source, lambda each: replace(self, budget=clock.left()).results(each), unknown)
@@ -174,8 +182,6 @@ class _Check(Struct, frozen=True):
         try:
             yield from self._results(source)
         except SystemExit as error:  # It must not end the caller's program, perhaps with exit code 0.
-            from ..guarded_checker import error_verdict
-
             stage = Verdicts((error_verdict("linearizable" if self.options.own_model else "of the workload", error),))
             yield replace(self.unknown_result(source, source.reading, ""), stage=stage, record=self._record())
 
@@ -220,13 +226,10 @@ class _Check(Struct, frozen=True):
             choice = replace(result.choice, notes=(*result.choice.notes, *notes))
             yield replace(result, choice=choice, agreement=comparison.sentence if comparison else "")
 
-    def _compare_interpretations(
-        self, history: History, check_default: Callable[[], CheckResult]
-    ) -> "Comparison | None":
+    def _compare_interpretations(self, history: History, check_default: Callable[[], CheckResult]) -> Comparison | None:
         """Check each interpretation that the file allows. Return None if there is only one."""
         if history.reading is None or not history.reading.questions:
             return None
-        from .ambiguous_input import InterpretationGrade, compare_interpretations
 
         def decide(interpretation: History, budget: Budget) -> InterpretationGrade:
             if self._is_misread(interpretation, history):
@@ -239,12 +242,10 @@ class _Check(Struct, frozen=True):
 
         return compare_interpretations(history, decide, self.budget)
 
-    def _offer_initial_value(self, history: History, number: str) -> Iterator["Alternative"]:
+    def _offer_initial_value(self, history: History, number: str) -> Iterator[Alternative]:
         """Yield the choice that keys start with this number, if that makes the history valid."""
         if not number or self.options.initial is not None or history.initial is not None:
             return
-        from .ambiguous_input import Alternative
-
         other_check = replace(self, options=replace(self.options, initial=number))
         with suppress(HistoryError, UsageError):  # The model may not allow this initial value.
             if next(other_check.results(history)).grade == "valid":
@@ -256,8 +257,6 @@ class _Check(Struct, frozen=True):
         mapping, reread = history.reading, history.reread
         if not codes or mapping is None or reread is None:
             return None
-        from .ambiguous_input import Alternative
-
         names = [f for f, kind in mapping.names.items() if kind in codes]
         tokens = [f"{option_token(f)}:{token}" for f in names for token in codes[mapping.names[f]]]
         alternatives = []
@@ -274,8 +273,6 @@ class _Check(Struct, frozen=True):
         reread = history.reread
         if not fields or reread is None:
             return None
-        from .guessed_client import client_alternatives, confirms_guess
-
         alternatives = client_alternatives(fields, lambda option: next(self.results(reread(option))))
         if not alternatives:
             return None
@@ -294,8 +291,6 @@ class _Check(Struct, frozen=True):
             or interpretation.reading.fields == default.reading.fields
         ):
             return False
-        from splitbrain.checkers.models.user_models import fits
-
         return not fits(model, self._normalized(interpretation, has_workload=False))
 
     def _check_assumption(self, history: History, result: CheckResult) -> tuple[CheckResult | None, tuple[str, ...]]:
@@ -309,14 +304,6 @@ class _Check(Struct, frozen=True):
         if result.choice.ignores_initial_values:
             reason = f"{verdict.checker} assumes empty keys, but the file has initial values: choose another model"
             return self.unknown_result(result.history, result.field_mapping, f"{reason} ({verdict.reason})"), ()
-        from .assumptions import (
-            assumption_about_deletes,
-            assumption_about_keyed_queues,
-            assumption_about_priorities,
-            assumption_about_versions,
-            doubtful_assumption,
-        )
-
         options = self.options
         assumption = assumption_about_deletes(result.choice, result.history, options.store)
         if assumption is None and options.initial is None:
@@ -356,8 +343,6 @@ class _Check(Struct, frozen=True):
             mapping = replace(mapping, names={**workload_names(options, original), **options.names})
         notes: tuple[str, ...] = ()
         if options.own_model is not None:
-            from splitbrain.checkers.models.user_models import adapt_to_custom_model
-
             _, history, notes = astuple(adapt_to_custom_model(options.own_model, history))
         try:
             choice = self._choose_checkers(history, original.reading, maelstrom_name)
@@ -388,8 +373,6 @@ class _Check(Struct, frozen=True):
     def _verdicts(self, choice: CheckerChoice, truncation: Truncation | None) -> Iterator[Verdicts]:
         if truncation is None:
             return _verdicts_of(choice, self.budget)
-        from .truncated_files import certain_verdicts
-
         return certain_verdicts(choice, truncation, partial(_verdicts_of, budget=self.budget))
 
     def _defer_to_recorded_verdict(self, result: CheckResult) -> CheckResult:
@@ -411,11 +394,9 @@ class _Check(Struct, frozen=True):
         own = Verdict("of the run", Validity.VALID, f"according to the run's own checkers: {record.sentence}")
         return replace(result, stage=Verdicts((own,)))
 
-    def _record(self) -> "RunRecord | None":
+    def _record(self) -> RunRecord | None:
         if self.run_dir is None:
             return None
-        from ...storage.run_directory import read_record
-
         return read_record(self.run_dir)
 
     def _normalized(self, history: History, has_workload: bool) -> History:
@@ -436,8 +417,6 @@ class _Check(Struct, frozen=True):
         """Choose the checkers, preferring the user's choice to the run's. Raises NoModelError if none fits."""
         options = self.options
         if maelstrom_name is not None:
-            from .jepsen_stores import checkers_of_store
-
             return checkers_of_store(history, maelstrom_name, options.store, options.engine)
         if options.level is not None:
             return checkers_at_level(history, options.level, options.chosen, options.engine, mapping)
@@ -474,8 +453,6 @@ def _verdicts_of(choice: CheckerChoice, budget: Budget) -> Iterator[Verdicts]:
         what = f"the model {choice.model.name}" if choice.model else "any known model"
         yield _unknown(f"the history does not fit {what}: {error.reason}{advice}")
     except (AttributeError, TypeError, ValueError) as error:  # A model's step may have returned the wrong shape.
-        from splitbrain.checkers.models.contract import diagnose_step
-
         models = filter(None, map(model_in, choice.checkers))
         diagnosis = next(filter(None, (diagnose_step(model, choice.history) for model in models)), "")
         if not diagnosis:

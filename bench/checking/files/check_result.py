@@ -6,7 +6,7 @@ violations (its *findings*). It is "vacuous" if the history has no violation but
 
 from collections.abc import Sequence
 from functools import cached_property
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from msgspec import Struct
 
@@ -17,16 +17,14 @@ from splitbrain.histories.field_mapping import COUNT, FieldMapping
 from splitbrain.histories.history import History
 from splitbrain.reports.formatting.labels import verdict_name
 from splitbrain.support.advice import TIME_OPTION
+lazy from splitbrain.checkers.advice.alternative_model import find_accepting_model
+lazy from splitbrain.reports.model.record import Grade, RunRecord
 
 from ..grades import UNFINISHED, grade_of, is_cut_short
 from ..stages import Verdicts
 from .checker_choice import CheckerChoice
 from .unchecked_responses import NOTHING_CHECKED, accepts_anything, caveats_of, has_only_writes
-
-if TYPE_CHECKING:
-    from splitbrain.reports.model.record import Grade, RunRecord
-
-    from .ambiguous_input import Alternative
+lazy from .ambiguous_input import Alternative
 
 CUT_SHORT_NOTE: Final = f"the time limit cut the explanation short, but the verdict holds: increase {TIME_OPTION}"
 
@@ -42,11 +40,11 @@ class CheckResult(Struct, frozen=True, dict=True):
     choice: CheckerChoice
     stage: Verdicts  # the verdicts so far; later stages add a counterexample and weaker guarantees
     budget: Budget
-    record: "RunRecord | None" = None
+    record: RunRecord | None = None
     field_mapping: FieldMapping | None = None
     is_unfinished: bool = False
     """Whether it is from a run that has no results: one that was killed, or is still running."""
-    alternatives: "tuple[Alternative, ...]" = ()
+    alternatives: tuple[Alternative, ...] = ()
     """The choices for an ambiguity that decides the verdict, if there is one."""
     agreement: str = ""
     """The note that all interpretations of the file give this verdict, if there are several."""
@@ -54,7 +52,7 @@ class CheckResult(Struct, frozen=True, dict=True):
     """Whether the time ran out after the verdict. The result then has no advice, and may lack a counterexample."""
 
     @cached_property
-    def grade_and_reason(self) -> "tuple[Grade, str]":
+    def grade_and_reason(self) -> tuple[Grade, str]:
         """The overall verdict and its reason, shared by the terminal, JSON, the report and the Python API."""
         if self.alternatives:
             return "unknown", self.verdicts[0].reason
@@ -85,7 +83,7 @@ class CheckResult(Struct, frozen=True, dict=True):
         return is_write_only and self._decision[0] == "valid"
 
     @cached_property
-    def _decision(self) -> "tuple[Grade, str]":
+    def _decision(self) -> tuple[Grade, str]:
         """The observations of the run do not count if the user has named a model or a level."""
         if self._has_explicit_checkers:
             return grade_of(self.history, self.verdicts)
@@ -104,7 +102,7 @@ class CheckResult(Struct, frozen=True, dict=True):
         return not self.choice.is_from_workload and not self.choice.is_inferred
 
     @property
-    def grade(self) -> "Grade":
+    def grade(self) -> Grade:
         return self.grade_and_reason[0]
 
     @property
@@ -136,8 +134,6 @@ class CheckResult(Struct, frozen=True, dict=True):
             return None
         if self.field_mapping is not None and self.field_mapping.with_meaning(COUNT):  # No other model checks counts.
             return None
-        from splitbrain.checkers.advice.alternative_model import find_accepting_model
-
         return find_accepting_model(self.history, self.choice.model, self.verdicts[0], self.budget)
 
     @cached_property

@@ -7,7 +7,8 @@ linearizability algorithm, and `functions(history)` is the set of operation name
 
 import os
 from collections.abc import Sequence, Set
-from typing import TYPE_CHECKING, Final
+from typing import Final
+lazy from pathlib import Path
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -28,13 +29,18 @@ from splitbrain.histories.history import History
 from splitbrain.histories.jepsen_store import WORKLOADS as MAELSTROM
 from splitbrain.histories.jepsen_store import Store
 from splitbrain.support.advice import spelled
+lazy from splitbrain.checkers.consistency.checker import consistency
+lazy from splitbrain.checkers.initial_values import checker_with_initial_values
+lazy from splitbrain.checkers.models.counts import adapted_to_counts
+lazy from splitbrain.checkers.models.initial_values import model_with_initial_values
+lazy from splitbrain.checkers.models.lock_names import HOLDER_RELEASES, unknown_holders_reason
+lazy from splitbrain.checkers.models.model_inference import recorded, starts_empty
+lazy from splitbrain.histories.formats.jepsen.kafka_steps import are_kafka_steps
 
 from ...storage.file_names import HISTORY, TEST
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from ...definition.workload import Workload
+lazy from ...definition.catalogue import WORKLOADS, bundled, load, system, workload
+lazy from ...definition.workload import Workload
+lazy from ...storage.run_directory import read_checkers, read_recorded
 
 _MAELSTROM_NAMES: Final = {name.replace("-", "_"): name for name in MAELSTROM} | {
     "counter": "pn-counter",
@@ -75,9 +81,6 @@ def checkers_for(
     if chosen is None and "watch" in functions(history) and functions(history) & {"follow", "final-watch"}:
         chosen = named("watch")
     if chosen is None:
-        # `recorded` infers the model. Importing it loads all models.
-        from splitbrain.checkers.models.model_inference import recorded
-
         chosen = named("unique-ids") if functions(history) == {"generate"} else recorded(history, mapping)
     if not isinstance(chosen, Model):
         if "get" in functions(history) and {"get", "read"} & set(signatures_of(chosen, history) or ()) == {"read"}:
@@ -90,8 +93,6 @@ def checkers_for(
 
 
 def _require_holders(model: Model, history: History) -> None:
-    from splitbrain.checkers.models.lock_names import HOLDER_RELEASES, unknown_holders_reason
-
     reason = unknown_holders_reason(history, is_reentrant=model.name.startswith("reentrant-mutex"))
     if reason and model.assumes == HOLDER_RELEASES:
         raise NoModelError(reason)
@@ -113,8 +114,6 @@ def model_named(name: str) -> Model | Checker:
         except UsageError:
             if not os.path.isfile(f"{kind}.py"):  # the user's module may be called `bank` too
                 raise
-    from ...definition.catalogue import load
-
     return load(name, {}, "model", Model)
 
 
@@ -174,13 +173,11 @@ def at_level(choice: CheckerChoice, level: str | None) -> CheckerChoice:
             advice = f"record them, or pass {spelled('level', 'sequential')}"
             history = history.with_source(unjudged=f"linearizability cannot be checked without times: {advice}")
         level = "sequential"
-    from splitbrain.checkers.consistency.checker import consistency
-
     checkers = (consistency(model, level) if (model := model_in(each)) else each for each in choice.checkers)
     return replace(choice, history=history, checkers=tuple(checkers))
 
 
-def maelstrom_workload(history: History, store: Store, chosen: "Workload | None") -> str | None:
+def maelstrom_workload(history: History, store: Store, chosen: Workload | None) -> str | None:
     """Return the name of the Maelstrom workload whose checkers fit a file, or None to choose checkers as usual.
 
     Maelstrom is Jepsen's test bench. The user's `chosen` workload takes precedence over `store`, the metadata that
@@ -188,8 +185,6 @@ def maelstrom_workload(history: History, store: Store, chosen: "Workload | None"
     """
     name = store.workload
     if chosen is not None:
-        from ...definition.catalogue import workload
-
         name = _MAELSTROM_NAMES.get(chosen.name)
         if name is None or chosen is not workload(chosen.name):  # A user's workload may reuse a bundled name.
             return None
@@ -207,16 +202,11 @@ def maelstrom_workload(history: History, store: Store, chosen: "Workload | None"
 def _is_kafka(history: History) -> bool:
     if functions(history).isdisjoint(("send", "poll", "txn")) or transactions.are_transactions(history):
         return False
-    from splitbrain.histories.formats.jepsen.kafka_steps import are_kafka_steps
-
     return are_kafka_steps(history.columns)
 
 
 def with_initial_values(choice: CheckerChoice, history: History, engine: str | None) -> CheckerChoice:
     """Apply the initial values in `history.initial` to the checkers. Raises UsageError if they do not support that."""
-    from splitbrain.checkers.initial_values import checker_with_initial_values
-    from splitbrain.checkers.models.initial_values import model_with_initial_values
-
     if choice.model is not None:
         # Drop what was inferred beyond the type of model: "register:0" becomes "register".
         model = by_name(choice.model.name.partition(" ")[0].partition(":")[0]) if choice.is_inferred else choice.model
@@ -239,8 +229,6 @@ def with_initial_values(choice: CheckerChoice, history: History, engine: str | N
 
 def with_recorded_initial_values(choice: CheckerChoice, history: History, engine: str | None) -> CheckerChoice:
     """Apply a file's own initial values, unless the checkers have theirs, as an inferred model and `register:5` do."""
-    from splitbrain.checkers.models.model_inference import starts_empty
-
     if choice.is_inferred or starts_empty(history) or (choice.model is not None and choice.model.is_own):
         return choice
     try:
@@ -261,17 +249,13 @@ def with_counts(
         level = level or "sequential"
     if level not in (None, consistency_levels.LINEARIZABLE):
         raise UsageError(f"counts are not checked at the level {level}: use <all>=ok instead of <all>=count")
-    from splitbrain.checkers.models.counts import adapted_to_counts
-
     adapted = adapted_to_counts(choice.model, history, counting)
     return replace(
         choice, history=adapted.history, checkers=(linearizable(adapted.model, engine), *choice.checkers[1:])
     )
 
 
-def checkers_of_workload(
-    history: History, workload: "Workload", engine: str | None, run: "Path | None"
-) -> CheckerChoice:
+def checkers_of_workload(history: History, workload: Workload, engine: str | None, run: Path | None) -> CheckerChoice:
     """The checkers of a workload, for the history of a file or of a `run`."""
     checkers = tuple(_with_engine(checker, engine) for checker in workload.checkers)
     requested = run is not None and _used_workload(run, workload)
@@ -281,11 +265,8 @@ def checkers_of_workload(
     return CheckerChoice(history, checkers, is_from_workload=True, requested=requested)
 
 
-def _used_workload(run: "Path", chosen: "Workload") -> bool:
+def _used_workload(run: Path, chosen: Workload) -> bool:
     """Return whether the run used this workload. User workloads are not imported, so they all count as equal."""
-    from ...definition.catalogue import WORKLOADS
-    from ...storage.run_directory import read_recorded
-
     try:
         name = read_recorded(run).test.workload
     except RunDirectoryError:
@@ -298,21 +279,16 @@ def _with_engine(checker: Checker, engine: str | None) -> Checker:
     return linearizable(model, engine) if engine is not None and model is not None else checker
 
 
-def run_of(file: str) -> "Path | None":
+def run_of(file: str) -> Path | None:
     """Return the run directory whose history this file is, or None."""
     folder, name = os.path.split(file)
     if name != HISTORY or not os.path.isfile(os.path.join(folder, TEST)):
         return None
-    from pathlib import Path
-
     return Path(folder)
 
 
-def checkers_of_run(history: History, run: "Path", engine: str | None = None) -> CheckerChoice:
+def checkers_of_run(history: History, run: Path, engine: str | None = None) -> CheckerChoice:
     """Return the checkers of a run's workload. A user's workload is not imported, so a model is inferred instead."""
-    from ...definition.catalogue import WORKLOADS, bundled, system, workload
-    from ...storage.run_directory import read_checkers, read_recorded
-
     try:
         test = read_recorded(run).test
     except RunDirectoryError as error:

@@ -29,6 +29,7 @@ from splitbrain.histories.operation import Operation
 from splitbrain.support.advice import spelled
 
 from .checker_choice import CheckerChoice
+lazy from ...workloads.ping import Echo
 
 _LEVELS: Final = {"repeatable-read": "serializable", "causal-cerone": "causal"}
 """Our names for Elle's. Its repeatable read differs from serializable only by predicates, which Maelstrom lacks."""
@@ -47,8 +48,6 @@ def checkers_of_store(history: History, workload: str, store: Store, engine: str
 def _workload_checkers(history: History, workload: str, store: Store, engine: str | None) -> CheckerChoice:
     match workload:
         case "echo":
-            from ...workloads.ping import Echo  # which loads the bench
-
             return CheckerChoice(map_operations(history, _as_ping), (Echo(),))
         case "unique-ids":
             return CheckerChoice(history, (unique_ids,))

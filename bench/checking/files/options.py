@@ -1,7 +1,6 @@
 """The arguments of a check, from the command line or from Python."""
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
@@ -10,15 +9,14 @@ from splitbrain.checkers.models import Model
 from splitbrain.histories.field_mapping import OWN_MODEL, Options, parse
 from splitbrain.histories.jepsen_store import Store
 
-if TYPE_CHECKING:
-    from ...definition.workload import Workload
+lazy from ...definition.workload import Workload
 
 
 class CheckOptions(Struct, frozen=True):
     """The user's choices: the model, checker or workload for a history, and how to read its file."""
 
     chosen: Model | Checker | None = None
-    workload: "Workload | None" = None
+    workload: Workload | None = None
     format: str | None = None
     engine: str | None = None
     # The values of `--f` (the file's operation names to the model's), `--fields` and `--answers`.

@@ -17,6 +17,7 @@ from splitbrain.histories.field_mapping import (
 )
 from splitbrain.histories.history import History
 from splitbrain.histories.source import is_part
+lazy from splitbrain.histories.formats.vocabulary import PUT_AND_GET, operation
 
 from .options import CheckOptions
 
@@ -58,8 +59,6 @@ def queue_names(options: CheckOptions, history: History) -> dict[str, str]:
     supported = chosen.functions if isinstance(chosen, Model) else signatures_of(chosen, history) or ()
     if "enqueue" not in supported and "push" not in supported:
         return {}
-    from splitbrain.histories.formats.vocabulary import PUT_AND_GET, operation  # slow to load
-
     kinds = PUT_AND_GET["queue" if "enqueue" in supported else "stack"]
     unmapped = sorted(functions(history) - {*options.names, *supported})
     return {f: kinds[operation(f)] for f in unmapped if operation(f) in kinds}
@@ -74,8 +73,6 @@ def workload_names(options: CheckOptions, history: History) -> dict[str, str]:
     unknown = functions(history) - {*options.names, *supported}
     if not supported or not unknown:
         return {}
-    from splitbrain.histories.formats.vocabulary import operation  # slow to load
-
     inferred = history.reading.names if history.reading else {}
     names = {}
     for f in sorted(unknown):

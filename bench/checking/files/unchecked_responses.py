@@ -20,6 +20,14 @@ from splitbrain.checkers.models.operation_names import listed_inputs, listed_out
 from splitbrain.histories.field_mapping import ALL, COUNT, ECHO, FieldMapping
 from splitbrain.histories.history import History
 from splitbrain.support.advice import spelled
+lazy from splitbrain.checkers.models import user_models
+lazy from splitbrain.histories.formats.vocabulary import (
+    CONDITIONAL,
+    LOCK_HELD_TOKENS,
+    MUTATING_OPS,
+    known_meaning,
+    normalize_name,
+)
 
 from .checker_choice import CheckerChoice
 
@@ -80,8 +88,6 @@ def accepts_anything(choice: CheckerChoice) -> bool:
     """Return whether the user's model seems to allow every response. This heuristic never changes the verdict."""
     if choice.model is None or not choice.model.is_own:
         return False
-    from splitbrain.checkers.models import user_models
-
     return user_models.accepts_anything(choice.model, choice.history)
 
 
@@ -90,14 +96,6 @@ def _refusals(mapping: FieldMapping) -> Iterator[str]:
 
     A model allows a failed operation in any state. So it would not notice a lock that responds `busy` while it is free.
     """
-    from splitbrain.histories.formats.vocabulary import (
-        CONDITIONAL,
-        LOCK_HELD_TOKENS,
-        MUTATING_OPS,
-        known_meaning,
-        normalize_name,
-    )
-
     for f, meanings in (*mapping.outcomes.items(), *mapping.answers.items()):
         kind = mapping.names.get(f)
         for response, meaning in meanings.items():

@@ -21,7 +21,7 @@ class ExpiryDeclarations:
     groups: Mapping[str, str]
 
     @classmethod
-    def of(cls, test: Test) -> "ExpiryDeclarations":
+    def of(cls, test: Test) -> ExpiryDeclarations:
         system = catalogue.system(test.system, test.mode, test.workload, test.options)
         return cls(test, system, deployment_of(system, test.servers, test.bug, test.options).groups)
 

@@ -10,6 +10,7 @@ from splitbrain.errors import SplitbrainError, UsageError
 from splitbrain.histories.event import Event
 from splitbrain.histories.history import History
 from splitbrain.reports.formatting.text import format_value
+lazy from splitbrain.checkers.linearizability.streaming import Streaming
 
 from ...runtimes.actions import InvariantBroken, RuntimeEvent
 from ..guarded_checker import GuardedChecker
@@ -60,8 +61,6 @@ class LiveChecker:
 
     def bound_work(self) -> None:
         """Leave a key to the final check as soon as it becomes expensive."""
-        from splitbrain.checkers.linearizability.streaming import Streaming  # Only live checks load it.
-
         for stream in self._streams:
             if isinstance(stream, Streaming):
                 stream.bound_work()

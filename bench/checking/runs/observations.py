@@ -23,6 +23,7 @@ from .failed_programs import early_failure
 from .missed_recovery import missed_recovery
 from .refused_moves import refused_move_explanations
 from .run_metrics import RunMetrics
+lazy from .responses.record import ambiguity_in_recovery
 
 
 def observed_failures(run: RunMetrics, verdicts: Sequence[Verdict], findings: Sequence[Finding]) -> list[Observed]:
@@ -60,11 +61,9 @@ def _recorded_explanations(source: FailureSource, run: RunMetrics) -> Iterator[E
         yield _of_exit(source, run)
     if isinstance(source, Finding) and source.is_ignored:
         yield Explanation(remark=f"{source.title}, which --fail-on {run.test.fail_on} does not count", is_declared=True)
-    if isinstance(source, Liveness) and run.finished.summary.exchanges:
-        from .responses.record import ambiguity_in_recovery  # Only declared stores need it.
-
-        if unclear := ambiguity_in_recovery(run.finished):  # The store did respond, perhaps with a result.
-            yield Explanation(unclear.code, unclear.sentence)
+    has_responses = isinstance(source, Liveness) and run.finished.summary.exchanges
+    if has_responses and (unclear := ambiguity_in_recovery(run.finished)):  # A response may have been a result.
+        yield Explanation(unclear.code, unclear.sentence)
 
 
 def _of_exit(crash: Crash, run: RunMetrics) -> Explanation:

@@ -54,7 +54,7 @@ class Pingers:
         self.run.require(view[1:] == expected, f"{after}, {got}; expected {expected[0]} and {expected[1]}")
         self.run.require(number in (None, view[0]), f"{after}, the view number is {view[0]}; expected {number}")
 
-    def settled(self, *, synced: bool = True) -> "Pingers":
+    def settled(self, *, synced: bool = True) -> Pingers:
         """Reach view 2 with the primary A and the backup B."""
         self.ping(100, A)
         self.ping(200, A, B, synced=synced)

@@ -60,7 +60,7 @@ def balance(run: Scenario) -> None:
             max(counts.values()) - min(counts.values()) <= 1,
             f"after {f}({group}) the shards are not balanced: {counts}",
         )
-        moved = sum(map(str.__ne__, old, new))
+        moved = sum(map(str.__ne__, old, new, strict=False))
         least = least_moves(old, counts)
         run.require(moved == least, f"{f}({group}) moved {moved} shards, but the minimum is {least}")
 

@@ -13,6 +13,7 @@ import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from typing import Final
+lazy import resource  # Windows lacks it.
 
 from ...runtimes.arch.host import host_architecture
 from ...runtimes.arch.syscalls import SYSCALL_NUMBERS
@@ -35,8 +36,6 @@ AVAILABLE: Final = sys.platform == "linux" and host_architecture() is not None a
 
 def limit_resources(*, permanently: bool = True) -> None:
     """Limit the memory and the processor time of this process."""
-    import resource  # Windows lacks it.
-
     limits = {resource.RLIMIT_CPU: MAX_CPU_SECONDS, resource.RLIMIT_CORE: 0, resource.RLIMIT_AS: MAX_MEMORY_BYTES}
     for kind, maximum in limits.items():
         with suppress(ValueError):  # The limit is lower already, or macOS does not have it.
@@ -46,8 +45,6 @@ def limit_resources(*, permanently: bool = True) -> None:
 @contextmanager
 def limited() -> Iterator[None]:
     """Apply the limits, and restore the CPU time limit afterwards."""
-    import resource
-
     before = resource.getrlimit(resource.RLIMIT_CPU)
     limit_resources(permanently=False)
     yield

@@ -18,7 +18,7 @@ from . import wire
 REPLY_TIMEOUT_SECONDS: Final = 60
 """The seconds that the simulator waits for a process. An endless loop ends sooner, by its processor time."""
 
-_IDLE: Final[dict[int, "Launcher"]] = {}
+_IDLE: Final[dict[int, Launcher]] = {}
 """The idle launcher, keyed by the pid of the process that started it."""
 
 
@@ -53,7 +53,7 @@ class Launcher:
             raise
 
     @classmethod
-    def acquire(cls, sources: Mapping[str, bytes]) -> "Launcher":
+    def acquire(cls, sources: Mapping[str, bytes]) -> Launcher:
         """The idle launcher if it has these sources, else a new one."""
         idle = _IDLE.get(os.getpid())
         if idle is not None and idle._sources == sources and idle._process.poll() is None:

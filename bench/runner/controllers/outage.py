@@ -258,7 +258,7 @@ class OutageController:
     def _is_one_of_many(self) -> bool:
         return (self._outline.outages or 0) > 1
 
-    def _advance_stage(self, outage: "Outage", now: int) -> list[Action]:
+    def _advance_stage(self, outage: Outage, now: int) -> list[Action]:
         """End the outage's stage, if it is over."""
         if outage.stage.name == "away":
             self._wake_at = None
@@ -294,14 +294,14 @@ class OutageController:
         if following := self._triggers.fire(event, unit, now):
             self._next_outage, self._wake_at = following
 
-    def _track_failover(self, outage: "Outage", now: int) -> None:
+    def _track_failover(self, outage: Outage, now: int) -> None:
         """Update the wake-up time, which a failover may have moved, and fire the `failover` trigger if one was seen."""
         if outage.stage.name == "away" and self._wake_at is not None:
             self._wake_at = outage.stage.end
             if outage.has_failed_over:
                 self._fire_trigger("failover", outage.fault.unit, now)
 
-    def _warn_without_failover(self, outage: "Outage") -> None:
+    def _warn_without_failover(self, outage: Outage) -> None:
         """Warn if an outage ends without the expected failover. Later outages then do not wait for one."""
         waited = outage.stage.end - (outage.start or 0)
         unit = outage.fault.unit

@@ -10,7 +10,6 @@ until any one client has passed the probes. Any other fault lasts a fixed time, 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import TypeAlias
 
 from msgspec import Struct
 
@@ -25,7 +24,7 @@ from ..phase import Phase, PhaseName
 from .keyed_probes import KeyedProbes
 from .liveness import AnyClientProbes, Probes
 
-ProbesByThread: TypeAlias = Mapping[int, Sequence[Callable[[], Request]]]
+type ProbesByThread = Mapping[int, Sequence[Callable[[], Request]]]
 """For each thread, factories for the requests that must succeed."""
 
 

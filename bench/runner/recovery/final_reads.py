@@ -79,7 +79,7 @@ class FinalReads:
         if self._must_succeed(attempts.request, update.thread):
             self._count_failure(attempts, op, update.completion)
 
-    def _count_failure(self, attempts: "_Attempts", op: Invocation, completion: Completion) -> None:
+    def _count_failure(self, attempts: _Attempts, op: Invocation, completion: Completion) -> None:
         if attempts.first_failure is None:
             attempts.first_failure = op.time, completion.time
         invoked_at, failed_at = attempts.first_failure
@@ -106,7 +106,7 @@ class FinalReads:
         self._open[thread] = attempts
         return replace(attempts.request, thread=thread)
 
-    def _thread_for(self, attempts: "_Attempts", context: Context) -> int:
+    def _thread_for(self, attempts: _Attempts, context: Context) -> int:
         """Choose the client that has failed least, among those that must succeed if there are any."""
 
         def rank(thread: int) -> tuple[bool, int, int]:
@@ -115,7 +115,7 @@ class FinalReads:
 
         return min(context.free, key=rank) if attempts.request.thread is None else attempts.request.thread
 
-    def _may_be_missed(self, attempts: "_Attempts", context: Context) -> bool:
+    def _may_be_missed(self, attempts: _Attempts, context: Context) -> bool:
         return self._must_succeed(attempts.request, self._thread_for(attempts, context))
 
     def _start_round(self, start: int) -> None:
@@ -123,7 +123,7 @@ class FinalReads:
         self._next_round.clear()
         self._paused_until = start
 
-    def _needs_retry(self, attempts: "_Attempts") -> bool:
+    def _needs_retry(self, attempts: _Attempts) -> bool:
         """A read that names its client is retried until any client has read the key. Generators retry their own."""
         if attempts.request.thread is None:
             return True

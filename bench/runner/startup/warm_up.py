@@ -14,7 +14,7 @@ are part of the history, like all others. warm_up_choice.py chooses one of four 
 from collections.abc import Callable, Sequence
 from collections.abc import Generator as Coroutine
 from dataclasses import replace
-from typing import Final, TypeAlias
+from typing import Final
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.input_validation import find_malformed_response
@@ -36,8 +36,8 @@ SLOW_CLUSTER: Final = "See the servers' logs, or set `starts_within` for a clust
 MAY_BE_REFUSED: Final = frozenset({"dequeue", "put-if"})
 """A correct system may reject these probes: the queue may be empty, or the tag may not match."""
 
-RequestFactory: TypeAlias = Callable[[], Request]
-Script: TypeAlias = Coroutine[Request, Completion, None]
+type RequestFactory = Callable[[], Request]
+type Script = Coroutine[Request, Completion]
 """Yields one request after another, and is sent the completion of each."""
 
 

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Generator
 from dataclasses import dataclass
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from splitbrain.nemesis.family import FILE_ERRORS, STOPS
 from splitbrain.nemesis.search_tuning import INSTANT_NS, QUICK_RESTART_NS
@@ -12,7 +12,7 @@ from ..controllers.interface import Until
 from ..controllers.stepped import UNTIL_UNDONE
 from .walker import Walker
 
-Fields: TypeAlias = dict[str, Any]
+type Fields = dict[str, Any]
 """The fields of a `Fault`, except its id and its start."""
 
 CLOCK_JUMP: Final = "clock jump"

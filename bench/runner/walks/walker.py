@@ -9,7 +9,7 @@ Methods that wait are coroutines (controllers/stepped.py): read `yield from` as 
 from abc import abstractmethod
 from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
 from random import Random
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from splitbrain.nemesis import search_tuning
 from splitbrain.nemesis.cluster.leader_inference import is_leader, likely_leader
@@ -34,9 +34,9 @@ from ..preparation import selected_families
 from ..progress import Extent
 from .requests import WalkRequests
 
-Attempt: TypeAlias = Generator[Until, None, bool]
+type Attempt = Generator[Until, None, bool]
 """A coroutine that returns whether clients were served."""
-Condition: TypeAlias = Callable[[], object]
+type Condition = Callable[[], object]
 
 ASSUMED_ELECTION_NS: Final = 700 * MILLISECOND
 """The usual length of a failover, until the walk has seen one."""

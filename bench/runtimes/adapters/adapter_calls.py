@@ -6,10 +6,8 @@ adapter. A group of servers, such as an application's Redis, may have a separate
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import TypeAlias
 
 from splitbrain.errors import ContractError
-from splitbrain.support.loading import resolve
 from splitbrain.support.tracebacks import line_of
 from splitbrain.systems.database import Adapter, Connection, Refused, Site, Unknown
 from splitbrain.systems.groups import adapter_of, clients_adapter_of, defines
@@ -18,15 +16,17 @@ from splitbrain.systems.set_up_secrets import Secrets, secrets_in
 from ..processes.clients.worker import WorkerCode
 from .adapter_errors import calling
 from .commands import commands_of, environment_of, user_prefix
+lazy from ...definition import catalogue
 
-StepResult: TypeAlias = str | Secrets
+type StepResult = str | Secrets
 """The reason to retry a startup step, or after a success the secrets that it has returned."""
 
 
 def named(system: str, workload: str) -> WorkerCode:
     """Load a system by name, and return its worker adapter for the workload."""
-    tested = resolve("splitbrain.bench.definition.catalogue:system")(system)
+    tested = catalogue.system(system)
     tested = tested.processes or tested  # A system may have an equivalent that consists of programs.
+    assert tested.database is not None
     return for_workers(tested.adapters.get(workload, tested.database))
 
 

@@ -2,17 +2,18 @@
 
 from subprocess import CompletedProcess
 
-from splitbrain.support.loading import resolve
 from splitbrain.systems.admin import operations_of
 from splitbrain.systems.database import Adapter, Refused, Site
 from splitbrain.systems.groups import adapter_of
+lazy from splitbrain.systems.stores.adapter import send_admin_request
 
 
 def run_step(database: Adapter, site: Site, *, name: str, is_undo: bool) -> None:
     operation = operations_of(database)[name]
     step = operation.undo if is_undo else operation.step
+    assert step is not None
     if not callable(step):
-        resolve("splitbrain.systems.stores.adapter:send_admin_request")(database, site, step)
+        send_admin_request(database, site, step)
         return
     _require_success(step(site))
 

@@ -38,10 +38,10 @@ def system_without_drivers(name: str) -> System:
 class _Stub(type):
     """A stub for a name in a missing package. Usable as a base class, annotation or exception, but cannot be called."""
 
-    def __getattr__(cls, name: str) -> "_Stub":
+    def __getattr__(cls, name: str) -> _Stub:
         return _new_stub(cls.__module__, name)
 
-    def __getitem__(cls, _: object) -> "_Stub":
+    def __getitem__(cls, _: object) -> _Stub:
         return cls
 
     def __call__(cls, *_: object, **__: object) -> NoReturn:

@@ -5,7 +5,6 @@ which servers the clients' requests reach.
 """
 
 from collections.abc import Callable
-from typing import TypeAlias
 
 from splitbrain.histories.event import Invocation
 from splitbrain.nemesis.injection.injector import FaultInjector
@@ -21,7 +20,7 @@ from .inferred_roles import InferredRoles
 from .served_requests import ServedRequests
 from .server import Server
 
-Posted: TypeAlias = Completed | Server | BaseException | Callable[[], None]
+type Posted = Completed | Server | BaseException | Callable[[], None]
 
 
 class Inbox:

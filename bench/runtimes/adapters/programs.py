@@ -10,6 +10,7 @@ import sysconfig
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
+lazy from importlib.metadata import distributions
 
 from splitbrain.errors import UsageError
 from splitbrain.systems.database import Program
@@ -143,8 +144,6 @@ def _find_in_package(location: str) -> str | None:
 def _find_installed_script(name: str) -> str | None:
     """Find a script of a package that was installed under another prefix: the system's, or by `pip install --user`."""
     pattern = re.compile(rf"^([^,\n]*/bin/{re.escape(name)}),", re.MULTILINE)
-    from importlib.metadata import distributions  # It is slow to load.
-
     for package in distributions():
         match = pattern.search(package.read_text("RECORD") or "")  # RECORD lists the installed files, as CSV.
         path = Path(str(package.locate_file(match[1]))) if match else None

@@ -243,7 +243,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         self._notes: list[str] = []
         self._end_time = 0
 
-    def __enter__(self) -> "AdapterRuntime":
+    def __enter__(self) -> AdapterRuntime:
         try:
             self._start()
         except BaseException as error:

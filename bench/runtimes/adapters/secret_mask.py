@@ -13,7 +13,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from functools import partial
 from pathlib import Path
-from typing import Any, Final, TypeVar, cast
+from typing import Any, Final, cast
 from urllib.parse import quote, quote_plus
 
 from msgspec import Struct
@@ -26,8 +26,6 @@ from ...definition.user_files import is_in_project
 from ..actions import Completed, RuntimeEvent
 from ..crashes.crash import CrashError
 from ..runtime import RuntimeRecord
-
-T = TypeVar("T")
 
 PIECE_BYTES: Final = 12
 TEXT_FIELDS: Final = frozenset(
@@ -52,7 +50,7 @@ class SecretMask:
         self._secrets += (secret for secret in _leaves(secrets) if not _TOO_COMMON.fullmatch(secret))
         self._spellings = {spelling for secret in self._secrets for spelling in _spellings(secret)}
 
-    def apply(self, value: T) -> T:
+    def apply[T](self, value: T) -> T:
         """Mask text, bytes, or the `TEXT_FIELDS` of a struct. Lists and tuples of these are masked too."""
         return cast(T, self._masked(value, is_text=True)) if self._secrets else value
 

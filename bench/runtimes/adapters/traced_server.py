@@ -9,7 +9,7 @@ from collections.abc import Callable
 from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 from splitbrain.errors import ContractError
 from splitbrain.nemesis.family import Family
@@ -32,8 +32,6 @@ from .listening import port_of
 from .programs import relative_path_hint
 from .server import Server
 from .silent_servers import USE_ENDPOINT
-
-T = TypeVar("T")
 
 ADAPTER_TIMEOUT_SECONDS: Final = 120.0
 """The timeout for the adapter's `prepare` and `commands`, in virtual seconds."""
@@ -168,7 +166,7 @@ class TracedServer(Server):
     def _other_sockets(self) -> OtherSockets:
         return self._simulation.tracer.other_sockets(self.machine.number)
 
-    def _call(self, function: Callable[[Adapter, Site], T]) -> T:
+    def _call[T](self, function: Callable[[Adapter, Site], T]) -> T:
         with closing(self._caller()) as call:
             try:
                 return call(function, replace(self.site, timeout=ADAPTER_TIMEOUT_SECONDS))

@@ -4,6 +4,10 @@ from typing import Final, Protocol
 
 from .host import X86_64, host_architecture
 from .instruction import Instruction
+lazy from . import (
+    aarch64,
+    x86_64,  # Its disassembler is installed only there.
+)
 
 
 class Decoder(Protocol):
@@ -35,11 +39,7 @@ class Decoder(Protocol):
 
 def _host_decoder() -> Decoder:
     if host_architecture() == X86_64:
-        from . import x86_64  # Its disassembler is installed only there.
-
         return x86_64
-    from . import aarch64
-
     return aarch64
 
 

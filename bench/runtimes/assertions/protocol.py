@@ -11,14 +11,14 @@ installed in users' projects, so this format must stay readable.
 
 from collections.abc import Iterator
 from dataclasses import dataclass
-from os.path import commonprefix
-from typing import Final, Generic, TypeAlias, TypeVar
+from typing import Final
 
 from msgspec import Struct
 
 from splitbrain.reports.formatting.text import pluralize, truncate_text
 from splitbrain.reports.model.record import Finding
 from splitbrain.reports.model.server_record import LogLine
+from splitbrain.support.lists import common_prefix_length
 
 from .blocked_calls import Blocked, Unblocked
 
@@ -66,12 +66,11 @@ class Role(Struct, frozen=True, tag="role"):
     """Identifies the server, if another one reports its role."""
 
 
-Fact: TypeAlias = Leader | Entry | OutOfOrder | UnreadLog | Role | Blocked | Unblocked
-F = TypeVar("F", bound=Fact)
+Fact = Leader | Entry | OutOfOrder | UnreadLog | Role | Blocked | Unblocked
 
 
 @dataclass(frozen=True)
-class _Report(Generic[F]):
+class _Report[F: Fact]:
     server: str
     time: int
     fact: F
@@ -158,7 +157,7 @@ def _election(report: _Report[Leader]) -> LogLine:
 
 def _excerpts(*commands: str) -> list[str]:
     """Quote the commands, and shorten them so that their first difference stays visible."""
-    skipped = len(commonprefix(commands)) - MAX_COMMAND_LENGTH // 2  # noqa: RUF071
+    skipped = common_prefix_length(*commands) - MAX_COMMAND_LENGTH // 2
     if skipped > 0 and max(map(len, commands)) > MAX_COMMAND_LENGTH:
         commands = tuple(f"…{command[skipped:]}" for command in commands)
     return [f"`{truncate_text(command, MAX_COMMAND_LENGTH)}`" for command in commands]

@@ -7,6 +7,8 @@ import os
 import tokenize
 from functools import lru_cache
 
+lazy from antithesis.catalog import scan_source  # It is optional.
+
 from .lines import Evaluation, Location
 
 
@@ -21,8 +23,6 @@ def declared_in(file: str) -> tuple[Evaluation, ...]:
 def _scan(file: str, modified: int) -> tuple[Evaluation, ...]:
     """`modified` is only part of the cache key, so that an edited file is scanned again."""
     try:
-        from antithesis.catalog import scan_source
-
         with tokenize.open(file) as source:
             declarations = scan_source(source.read(), file)
     except ImportError, OSError, SyntaxError, ValueError:

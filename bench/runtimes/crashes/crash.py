@@ -32,6 +32,7 @@ from splitbrain.systems.framework import Framework
 
 from ..actions import Crashed
 from .logged_tracebacks import traceback_ending_at, without_group_margin
+lazy from .traceback_lines import traceback_lines
 
 MAX_TAIL_CHARS = 400
 """How much of a server's log an error shows, in characters."""
@@ -285,8 +286,6 @@ def _without_digits(line: str) -> str:
 
 def crash_of(error: BaseException) -> Crashed:
     """Build the `Crashed` event for an exception that ended the run."""
-    from .traceback_lines import traceback_lines  # Imported lazily: a passing run does not need it.
-
     frames = traceback_lines(error)
     origin = origin_of(error)
     if isinstance(error, NodeError) and error.parts:

@@ -8,14 +8,13 @@ a value that a server quotes in its log is not mistaken for one.
 import re
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
-from typing import Final, Generic, NamedTuple, TypeAlias, TypeVar
+from typing import Final, NamedTuple
 
 from . import glibc, go, java, node, python, rust, sanitizers
 from .crash import MAX_TAIL_CHARS
 from .report import Report
 
-Stamp = TypeVar("Stamp")
-Parser: TypeAlias = Callable[[re.Match[str], Sequence[str]], Report | None]
+type Parser = Callable[[re.Match[str], Sequence[str]], Report | None]
 
 PATTERN_MATCH: Final = "log pattern"
 """The kind of a report that is a match of `fail_on_log`."""
@@ -56,7 +55,7 @@ _COLOR: Final = re.compile(r"\x1b\[[\d;]{0,20}m")
 _ELLIPSIS: Final = "…".encode()
 
 
-class Found(NamedTuple, Generic[Stamp]):
+class Found[Stamp](NamedTuple):
     """A report, its `text` in the log, and the stamp of its first line."""
 
     report: Report
@@ -65,7 +64,7 @@ class Found(NamedTuple, Generic[Stamp]):
 
 
 @dataclass
-class _Candidate(Generic[Stamp]):
+class _Candidate[Stamp]:
     header: re.Match[str]
     parser: Parser
     stamp: Stamp
@@ -73,7 +72,7 @@ class _Candidate(Generic[Stamp]):
     chars: int = 0
 
 
-class Scanner(Generic[Stamp]):
+class Scanner[Stamp]:
     """Scans one log. Each line that matches one of the user's `patterns` is a report too."""
 
     def __init__(self, patterns: Sequence[re.Pattern[str]] = ()) -> None:

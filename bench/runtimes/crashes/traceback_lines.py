@@ -18,7 +18,7 @@ MAX_VARIABLES: Final = 6
 
 _NAMES: Final = re.compile(r"""(?:"[^"]*"|'[^']*'|#.*)|(?<![\w.])([A-Za-z_]\w*(?:\.\w+)*)""")
 """Captures dotted names such as `self.log`. Strings and comments match with an empty group, which skips their words."""
-_MISSING: Final = object()
+_MISSING: Final = sentinel("_MISSING")
 
 
 def traceback_lines(error: BaseException) -> tuple[str, ...]:

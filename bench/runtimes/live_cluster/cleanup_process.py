@@ -25,7 +25,7 @@ from contextlib import closing, suppress
 from ipaddress import ip_address
 from itertools import cycle
 from math import inf
-from typing import IO, Final, Literal, TypeAlias
+from typing import IO, Final, Literal
 
 import msgspec
 
@@ -53,7 +53,7 @@ RESPONSE_TIMEOUT_SECONDS: Final = 5.0
 SETTLE_SECONDS: Final = 1.0
 """Seconds to wait before removing the run's data, so that requests delayed by a fault can complete."""
 
-Verb: TypeAlias = Literal["begin", "undo", "settle", "fetch", "restore"]
+type Verb = Literal["begin", "undo", "settle", "fetch", "restore"]
 
 
 class Request(msgspec.Struct, frozen=True):

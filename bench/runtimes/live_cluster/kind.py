@@ -19,6 +19,7 @@ from ..kind import CustomFaultPlanner, RuntimeConfig, RuntimeKind
 from ..provenance import provenance
 from ..runtime import Runtime
 from .plan import VERBS, families_of, plan
+lazy from .runtime import LiveClusterRuntime  # It needs POSIX.
 
 
 def _adapt_system(system: System, test: Test) -> System:
@@ -38,8 +39,6 @@ def _require_cluster(system: System) -> RunningCluster:
 
 
 def _open(config: RuntimeConfig) -> AbstractContextManager[Runtime]:
-    from .runtime import LiveClusterRuntime  # It needs POSIX.
-
     return LiveClusterRuntime(config.test, config.system, config.logs, config.on_progress)
 
 

@@ -13,7 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
 from dataclasses import dataclass
 from ssl import SSLCertVerificationError
-from typing import Final, TypeVar
+from typing import Final
 
 import msgspec
 
@@ -27,8 +27,6 @@ from splitbrain.systems.running.kill_risks import worst
 from .observers import reason_of
 from .undo_log import abandoned
 
-T = TypeVar("T")
-R = TypeVar("R")
 RESPONSE_TIMEOUT_SECONDS: Final = 5.0
 """Seconds to wait for a server's first response, because it may have only just started."""
 # Substrings that identify a login error. "permi" matches "permission" and "permitted".
@@ -192,6 +190,6 @@ def _leftovers(cluster: RunningCluster) -> tuple[str, ...]:
     return ()
 
 
-def _map_concurrently(function: Callable[[T], R], items: Iterable[T]) -> list[R]:
+def _map_concurrently[T, R](function: Callable[[T], R], items: Iterable[T]) -> list[R]:
     with ThreadPoolExecutor(32) as pool:
         return list(pool.map(function, items))

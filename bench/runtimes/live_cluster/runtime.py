@@ -109,7 +109,7 @@ class LiveClusterRuntime(BaseRuntime[CommandInjector]):
         self._reconnected_at = self._end_time = 0
         self._comparison_failure: InconclusiveReason | None = None
 
-    def __enter__(self) -> "LiveClusterRuntime":
+    def __enter__(self) -> LiveClusterRuntime:
         with ExitStack() as stack:
             self._locator = stack.enter_context(closing(Locator(self._cluster)))
             self._survey_cluster()

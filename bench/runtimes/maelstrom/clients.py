@@ -17,7 +17,7 @@ ITEM_NAMES: Final[Mapping[str, str]] = {"broadcast": "values", "g_set": "element
 class Client:
     """Sends requests to `servers` round-robin, and waits only for the reply to its latest request."""
 
-    def __init__(self, name: str, servers: Sequence[str], send_request: Callable[["Client", Invocation], None]) -> None:
+    def __init__(self, name: str, servers: Sequence[str], send_request: Callable[[Client, Invocation], None]) -> None:
         self.name = name
         self._servers = cycle(servers)
         self._send_request = send_request

@@ -23,6 +23,8 @@ from ..tracer.host import properties
 from ..tracer.self_test import isolation_note
 from ..tracer.tracer import VERSION, is_supported
 from .command import command_of, fingerprint
+lazy from .real_time import RealTimeMaelstromRuntime  # It needs Linux.
+lazy from .virtual_time import SimulatedMaelstromRuntime  # It needs Linux.
 
 REAL_MODE_REFUSALS: Final = dict.fromkeys(
     (Primitive.DISK_LOSS, Primitive.PARTIAL_WRITES, Primitive.FILES),
@@ -80,14 +82,10 @@ def _simulated_provenance(system: System, test: Test) -> Provenance:
 
 
 def _open(config: RuntimeConfig) -> AbstractContextManager[Runtime]:
-    from .real_time import RealTimeMaelstromRuntime  # It needs Linux.
-
     return RealTimeMaelstromRuntime(config)
 
 
 def _open_simulated(config: RuntimeConfig) -> AbstractContextManager[Runtime]:
-    from .virtual_time import SimulatedMaelstromRuntime  # It needs Linux.
-
     return SimulatedMaelstromRuntime(config)
 
 

@@ -12,7 +12,7 @@ Start at the table `REQUESTS` at the end, which drives both `request` and `parse
 
 from collections.abc import Callable, Iterable, Mapping
 from itertools import zip_longest
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -52,10 +52,10 @@ READS = frozenset({"ping", "read", "poll", "committed"})
 COMMON_FIELDS: Mapping[str, Any] = {"type": str, "in_reply_to": Any, "msg_id": Any}
 """Fields that every reply may have."""
 
-NullableList: TypeAlias = list[Any] | None
+type NullableList = list[Any] | None
 """A list or null, because Go encodes a nil slice as null."""
-Offsets: TypeAlias = dict[str, int]
-Messages: TypeAlias = dict[str, list[tuple[int, Any]] | None]
+type Offsets = dict[str, int]
+type Messages = dict[str, list[tuple[int, Any]] | None]
 
 
 class RequestKind(NamedTuple):

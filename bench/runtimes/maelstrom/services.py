@@ -170,5 +170,5 @@ def _is_same_json(left: Any, right: Any) -> bool:
     if isinstance(left, dict) and isinstance(right, dict):
         return left.keys() == right.keys() and all(_is_same_json(left[key], right[key]) for key in left)
     if isinstance(left, list) and isinstance(right, list):
-        return len(left) == len(right) and all(map(_is_same_json, left, right))
+        return len(left) == len(right) and all(map(_is_same_json, left, right, strict=False))
     return isinstance(left, bool) == isinstance(right, bool) and bool(left == right)

@@ -30,7 +30,7 @@ class TracedNode(Node):
         name: str,
         log: Path,
         simulation: Simulation,
-        on_output: Callable[["TracedNode", Slice], None],
+        on_output: Callable[[TracedNode, Slice], None],
         assertions: AssertionFiles,
     ) -> None:
         super().__init__(name, log)

@@ -12,6 +12,8 @@ from ..capabilities import NODE_PRIMITIVES, Capabilities, process_capabilities
 from ..kind import RuntimeConfig, RuntimeKind
 from ..provenance import provenance
 from ..runtime import Runtime
+lazy from .remote_machines import RemoteMachines  # paramiko is an extra
+lazy from .runtime import LocalRuntime  # It needs Linux.
 
 
 def _capabilities(test: Test) -> Capabilities:
@@ -20,13 +22,9 @@ def _capabilities(test: Test) -> Capabilities:
 
 
 def _open(config: RuntimeConfig) -> AbstractContextManager[Runtime]:
-    from .runtime import LocalRuntime  # It needs Linux.
-
     test, system, logs = config.test, config.system, config.logs
     if test.remote is None:
         return LocalRuntime(test, config.deployment, system.fault_model, logs, config.capture)
-    from .remote_machines import RemoteMachines  # paramiko is an extra
-
     return LocalRuntime(
         test,
         config.deployment,

@@ -108,7 +108,7 @@ class ThisMachine:
             self._workspace.close()
             raise
 
-    def spawn(self, server: str) -> "ChildProcess":
+    def spawn(self, server: str) -> ChildProcess:
         parent_end, child_end = socket.socketpair()
         with child_end, self.log(server).open("ab") as log:
             process = subprocess.Popen(

@@ -10,14 +10,14 @@ Three callbacks read memory: `spare` and `spare_disk` decide whether a server ma
 import pickle
 from collections.abc import Callable
 from dataclasses import replace
-from typing import Any, Final, TypeAlias, get_type_hints
+from typing import Any, Final, get_type_hints
 
 import msgspec
 
 from splitbrain.systems.node import Node
 from splitbrain.systems.system import FaultModel
 
-Reader: TypeAlias = Callable[[bytes], Any]
+type Reader = Callable[[bytes], Any]
 """Decodes a server's memory into the node or excerpt that the fault model's callbacks receive."""
 
 UNREADABLE_MEMORY_WARNING: Final = (

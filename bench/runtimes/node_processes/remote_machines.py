@@ -62,7 +62,7 @@ class RemoteMachines:
             self.close()
             raise
 
-    def spawn(self, server: str) -> "RemoteProcess":
+    def spawn(self, server: str) -> RemoteProcess:
         self._start_counts[server] += 1
         return RemoteProcess(self._agent_by_server[server], f"{server}/{self._start_counts[server]}", self.log(server))
 

@@ -133,7 +133,7 @@ class LocalRuntime(BaseRuntime[FaultInjector]):
         self._startup_duration = 0
         self._end_time = 0
 
-    def __enter__(self) -> "LocalRuntime":
+    def __enter__(self) -> LocalRuntime:
         if threading.current_thread() is threading.main_thread():
             self._previous_sigint_handler = signal.signal(signal.SIGINT, self._interrupt)
         try:

@@ -49,7 +49,7 @@ class Server:
     start_attempts = 0  # For the injector: the starts since it last served. A node serves as soon as it starts.
 
     def __init__(
-        self, name: str, address: str, log: Path, read: Reader | None, spawn: Callable[["Server"], tuple[Process, Boot]]
+        self, name: str, address: str, log: Path, read: Reader | None, spawn: Callable[[Server], tuple[Process, Boot]]
     ) -> None:
         self.name = name
         self.epoch = -1  # Each start increments it, so the first process has epoch 0.

@@ -71,7 +71,7 @@ def _copy(value: Any, seen: set[int], depth: int) -> object:
         return type(value).__name__
     if isinstance(value, UserDict):  # Its `__getitem__` may change it, as in an LRU cache.
         value = value.data
-    if isinstance(value, dict | MappingProxyType):
+    if isinstance(value, dict | frozendict | MappingProxyType):
         entries = dict.items(value) if isinstance(value, dict) else value.items()
         return {key: item if type(item) in _SIMPLE else snapshot_of(item, seen, depth - 1) for key, item in entries}
     if isinstance(value, tuple | list | deque):

@@ -50,7 +50,7 @@ class Monitors:
             if new is not state:
                 self.update(watch, new, name)
 
-    def update(self, watch: "_Watch", state: object, name: str) -> None:
+    def update(self, watch: _Watch, state: object, name: str) -> None:
         """Store a monitor's new state. If it is `Broken`, report the violation and unsubscribe the monitor."""
         watch.state = state
         if isinstance(state, Broken):

@@ -26,7 +26,7 @@ def contents(value: Any) -> Contents:
 
 def same(before: Contents, now: Contents) -> bool:
     """Return whether two snapshots match. Plain values are compared by equality, other objects by identity."""
-    return len(before) == len(now) and all(map(_is_same_item, before, now))
+    return len(before) == len(now) and all(map(_is_same_item, before, now, strict=False))
 
 
 def _is_same_item(before: object, now: object) -> bool:

@@ -1,15 +1,13 @@
 """The interface through which the observer inspects a platform whose nodes are whole in-process programs."""
 
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Protocol, runtime_checkable
+from typing import Protocol, runtime_checkable
 
 from splitbrain.nemesis.injection.injector import FaultInjector
 from splitbrain.systems.node import Node
 
 from ..assertions.collector import Collector
-
-if TYPE_CHECKING:
-    from ..crashes.watcher import LogWatcher
+lazy from ..crashes.watcher import LogWatcher
 
 
 @runtime_checkable
@@ -22,7 +20,7 @@ class Programs(Protocol):
 
     def watch_logs(
         self, now: Callable[[], int], injector: FaultInjector, options: Sequence[tuple[str, str]]
-    ) -> "LogWatcher":
+    ) -> LogWatcher:
         """Return a watcher of the next run's nodes. `options` are those of `-o`."""
         ...
 

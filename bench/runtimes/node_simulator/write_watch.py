@@ -24,7 +24,7 @@ class WriteWatch:
         self._seen = Counter[str]()
         self._describe = describe
 
-    def written(self, host: Host) -> "Writes | None":
+    def written(self, host: Host) -> Writes | None:
         """Return the writes of the handler that has just ended, or None if there are fewer than two."""
         disk = host.disk
         last, self._last[host.name] = self._last[host.name], disk.writes

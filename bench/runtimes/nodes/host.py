@@ -65,7 +65,7 @@ class HandlerError(CrashError):
 class ConfiguringFactory(partial[Node]):
     """A node factory that also configures the node's host."""
 
-    def configure(self, host: "Host") -> None:
+    def configure(self, host: Host) -> None:
         """Configure the host before each boot."""
 
 
@@ -83,7 +83,7 @@ class Part:
 
     __slots__ = ("context", "handlers", "instance", "path", "timers")
 
-    def __init__(self, host: "Host", path: str, instance: Node) -> None:
+    def __init__(self, host: Host, path: str, instance: Node) -> None:
         self.path = path
         self.instance = instance
         self.handlers = message_handlers(type(instance))
@@ -223,7 +223,7 @@ class NodeContext:
 
     __slots__ = ("_host", "_outer_path", "_part", "_path", "_prefix", "epoch", "id", "storage")
 
-    def __init__(self, host: "Host", part: "Part") -> None:
+    def __init__(self, host: Host, part: Part) -> None:
         self.id = host.name
         self.epoch = host.epoch
         self._host = host

@@ -114,7 +114,7 @@ class Link:
         self.taps.add(unit)
         self.faulty = True
 
-    def restore(self, unit: int) -> list["Parcel"]:
+    def restore(self, unit: int) -> list[Parcel]:
         """End one fault on this link. Return its held messages in send order, except any that another fault holds."""
         self.cuts.pop(unit, None)
         self.rules.pop(unit, None)
@@ -138,7 +138,7 @@ class Link:
             if Rst not in self.keys:
                 self.key_of(Rst)
 
-    def _waits_for_earlier(self, parcel: "Parcel") -> bool:
+    def _waits_for_earlier(self, parcel: Parcel) -> bool:
         """On an ordered link, queue the message behind one sent no later that another fault holds, if any."""
         if not self.ordered:
             return False
@@ -148,7 +148,7 @@ class Link:
                 return True
         return False
 
-    def _hold_if_link_held(self, parcel: "Parcel") -> bool:
+    def _hold_if_link_held(self, parcel: Parcel) -> bool:
         """Hold the message if a `links.hold` fault is active, and return whether it was held."""
         for unit, (fault, effect) in self.rules.items():
             if fault.family == "links.hold":
@@ -162,7 +162,7 @@ class Link:
         self.latest = max(due, self.latest + 1)
         return self.latest
 
-    def drop(self, parcel: "Parcel") -> str:
+    def drop(self, parcel: Parcel) -> str:
         """Handle a message on a cut link, and return "drop" or "hold". Every fault that cuts the link counts it."""
         for effect in self.cuts.values():
             effect.count += 1
@@ -172,7 +172,7 @@ class Link:
         self.held.setdefault(next(iter(self.cuts)), []).append(parcel)
         return "hold"
 
-    def copies(self, parcel: "Parcel", name: str, key: int, n: int, root: int) -> list[int] | str:
+    def copies(self, parcel: Parcel, name: str, key: int, n: int, root: int) -> list[int] | str:
         """Apply the link's faults to a message. Return "drop", "hold", or the delays of its copies (see the module).
 
         `name` is the message's class, `key` its identity hash from `key_of`, `n` its number among the messages of that

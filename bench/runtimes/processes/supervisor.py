@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import Generic, Protocol, TypeVar
+from typing import Protocol
 
 from splitbrain.nemesis.cluster.primitives import ServerState, UnhandledFaultError
 from splitbrain.nemesis.family import Family
@@ -24,9 +24,6 @@ class Supervised(ServerState, Protocol):
         """Its processes on this machine; none while it is down. Any thread may ask."""
 
 
-S = TypeVar("S", bound=Supervised)
-
-
 @dataclass
 class _ResourceFault:
     """One resource fault at one server."""
@@ -43,7 +40,7 @@ class _ResourceFault:
             self.throttle = None
 
 
-class Supervisor(Generic[S]):
+class Supervisor[S: Supervised]:
     """The `Servers` and `Resources` fault primitives for real processes.
 
     A slow server is stopped and resumed many times a second, which would undo a pause. So throttling ends before a

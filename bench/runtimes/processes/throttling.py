@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Final, TypeAlias
+from typing import Final
 
 from splitbrain.support.linux import pidfd_open, pidfd_send_signal
 
@@ -17,7 +17,7 @@ from .workspace import Process, start_time_of
 PERIOD_SECONDS: Final = 0.05
 """The length of one stop-and-run cycle, in seconds. It is shorter than typical failure detection timeouts."""
 
-ProcessFinder: TypeAlias = Callable[[], Sequence[Process]]
+type ProcessFinder = Callable[[], Sequence[Process]]
 """A callback that returns the current target processes, such as `partial(process_tree, pid)`."""
 
 

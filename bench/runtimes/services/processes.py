@@ -6,7 +6,6 @@ import socket
 from collections.abc import Awaitable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import TypeVar
 
 import msgspec
 
@@ -21,8 +20,6 @@ from splitbrain.systems.system import Deployment, System
 from .cluster import Declaration
 from .process import Server, leader_marker, lookups, udp_marker
 from .session import Session, close_session, invoke_session, not_ready_reason, open_session
-
-T = TypeVar("T")
 
 
 class ServiceProcesses(Adapter):
@@ -63,7 +60,7 @@ class ServiceProcesses(Adapter):
                 raise Unknown(reason)
         return True
 
-    def connect(self, site: Site) -> "Connection":
+    def connect(self, site: Site) -> Connection:
         _resolve_names(site)
         return Connection(self.service.session.load(), self._with_port(site))
 
@@ -101,7 +98,7 @@ class Connection:
         with self._runner:
             self._run(close_session(self._session))
 
-    def _run(self, step: Awaitable[T]) -> T:
+    def _run[T](self, step: Awaitable[T]) -> T:
         return self._runner.run(asyncio.wait_for(step, self._site.timeout))
 
 

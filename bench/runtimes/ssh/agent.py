@@ -33,7 +33,7 @@ import zipfile
 from types import FrameType
 from typing import Any
 
-MIN_PYTHON = (3, 11)
+MIN_PYTHON = (3, 15)
 IDLE_TIMEOUT_SECONDS = 30.0
 """The agent exits after this many seconds without input. Splitbrain sends a heartbeat every two seconds."""
 STALE_AFTER_SECONDS = 600.0

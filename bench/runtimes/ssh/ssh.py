@@ -30,8 +30,8 @@ logging.getLogger("paramiko").propagate = False
 class Connection(paramiko.SSHClient):
     """An SSH connection. Closing it also closes its jump host connection, or kills its ProxyCommand."""
 
-    jump: "Connection | None" = None
-    proxy: "subprocess.Popen[bytes] | None" = None
+    jump: Connection | None = None
+    proxy: subprocess.Popen[bytes] | None = None
 
     def close(self) -> None:
         with suppress(OSError, EOFError):  # the connection to the jump host has ended already

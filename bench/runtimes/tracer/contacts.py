@@ -2,10 +2,9 @@
 
 from collections import defaultdict
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
-if TYPE_CHECKING:
-    from ._native._tracer import Loop
+lazy from ._native._tracer import Loop
 
 IPV6_LOOPBACK_ALIAS: Final = "127.255.255.6"
 """The IPv4 address that represents `::1` (_native/calls/addresses.hpp)."""
@@ -27,7 +26,7 @@ class Route(NamedTuple):
 class Contacts:
     """The routes that each node has tried. `hosts` maps nodes to numeric addresses. Times are simulation times."""
 
-    def __init__(self, loop: "Loop", hosts: dict[str, int]) -> None:
+    def __init__(self, loop: Loop, hosts: dict[str, int]) -> None:
         self._loop = loop
         self._hosts = hosts
         self._last_datagrams: defaultdict[str, dict[Route, int]] = defaultdict(dict)

@@ -7,6 +7,7 @@ import shutil
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import Final
+lazy import pwd  # Windows lacks it.
 
 from splitbrain.support.elf import ELF_MAGIC
 
@@ -93,8 +94,6 @@ def login_variables(caller: Mapping[str, str]) -> dict[str, str]:
 
     Without them, programs such as bash query the user database instead, and those system calls would shift the run.
     """
-    import pwd  # Windows lacks it.
-
     variables = {"SHELL": "/bin/sh", "SHLVL": "1"}
     with suppress(KeyError):  # A container's user may have no entry.
         user = pwd.getpwuid(os.getuid())

@@ -89,7 +89,7 @@ class InlineMachine:
     def monotonic_ns(self) -> int:
         return UPTIME_NS + self.now()
 
-    def dial(self, address: str, port: int, timeout: float) -> "InlineSocket":
+    def dial(self, address: str, port: int, timeout: float) -> InlineSocket:
         local_end, loop_end = socket.socketpair()
         for sock in (local_end, loop_end):
             sock.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, SEND_BUFFER_BYTES)

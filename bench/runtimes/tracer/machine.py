@@ -3,7 +3,7 @@
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from signal import SIGTERM, Signals
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from splitbrain.nemesis.injection.point_kinds import FILE, KINDS, Namer
 from splitbrain.support.units import MILLISECOND
@@ -14,10 +14,8 @@ from .data_flow import REPORT_KINDS
 from .file_calls import FileCalls
 from .simulation import Simulation
 from .tracer import CLOCK_READ_NS, DISK_EVENTS, Slice
-
-if TYPE_CHECKING:
-    from ._native._tracer import Reply
-    from .lines.recorder import Recorder
+lazy from ._native._tracer import Reply
+lazy from .lines.recorder import Recorder
 
 START_SPACING_NS: Final = 3 * MILLISECOND
 """The approximate interval between machine starts. Real starts differ too, and many programs seed from the clock."""
@@ -193,7 +191,7 @@ class Machine:
             self.file_calls.add(details, self._loop.now() + delay, is_stopped=stops)
         return b"1" if stops else b""
 
-    def end_slice(self, reply: "Reply", lasts: int) -> None:
+    def end_slice(self, reply: Reply, lasts: int) -> None:
         if self._fatal_signal is not None:
             raise StoppedAtSignal(self._fatal_signal)
         result = Slice.of(reply)

@@ -18,7 +18,7 @@ from collections import Counter
 from collections.abc import Callable, Mapping
 from functools import partial
 from struct import Struct
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from splitbrain.nemesis.fault import Fault
 from splitbrain.reports.traffic.transfer import Disconnect, Transfer
@@ -32,9 +32,7 @@ from .name_server import DNS_ENDPOINT, NameServer
 from .simulation import Simulation
 from .traffic_log import TrafficLog, WireTap
 from .wire import Wire
-
-if TYPE_CHECKING:
-    from .interceptor import Interceptor
+lazy from .interceptor import Interceptor
 
 _HANDOVER: Final = Struct("=c4s2s4s2sII")
 _CONNECTION, _DATAGRAM, _PORT_QUERY = b"C", b"D", b"Q"

@@ -12,7 +12,7 @@ from contextlib import AbstractContextManager, nullcontext
 from datetime import UTC, datetime
 from pathlib import Path
 from time import time_ns
-from typing import TYPE_CHECKING, Final, Literal
+from typing import Final, Literal
 
 from splitbrain.errors import OverloadError, UsageError
 from splitbrain.nemesis.cluster.primitives import Named
@@ -32,10 +32,9 @@ from .isolation import has_random_addresses
 from .quotas import quotas
 from .self_test import best_isolation, tracer_unavailable_reason
 from .tracer import Slice, Tracer
-
-if TYPE_CHECKING:
-    from .machine import Machine
-    from .suspension.callbacks import SuspensionHandlers
+lazy from ..arch.decoder import decoder
+lazy from .machine import Machine
+lazy from .suspension.callbacks import SuspensionHandlers
 
 WORKSPACE: Final = Path("/sys/nodes")
 """The path at which traced programs see the workspace."""
@@ -94,7 +93,7 @@ class VirtualTimers:
 class Simulation:
     """A discrete-event simulation of traced machines. Times are in nanoseconds."""
 
-    suspension_handlers: "SuspensionHandlers"
+    suspension_handlers: SuspensionHandlers
     """Set before the tracer starts querying at suspension points."""
 
     def __init__(self, workspace: Path, seed: int, date: str = SEEDED) -> None:
@@ -189,9 +188,6 @@ class Simulation:
 
     def report_stall_points(self, decide: Callable[[str, SuspensionPoint, int], SuspensionDecision]) -> None:
         """Make the tracer consult `decide` at suspension points."""
-        from ..arch.decoder import decoder
-        from .suspension.callbacks import SuspensionHandlers  # Most runs do not need its dependencies.
-
         decoder.require_installed("thread suspensions")
         self.suspension_handlers = SuspensionHandlers(
             decide, self.locate, lambda server, warning: self.advice[warning].add(server)

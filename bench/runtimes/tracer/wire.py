@@ -114,7 +114,7 @@ class Wire(Link):
         self._send_listener = listener
         self._update_loop()
 
-    def intercept(self, passes: "Callable[[Wire, Packet], bool]") -> None:
+    def intercept(self, passes: Callable[[Wire, Packet], bool]) -> None:
         """Filter arriving data packets with `passes`. A rejected packet resets its connection."""
         self._passes = passes
         self._update_loop()

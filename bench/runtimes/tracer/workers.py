@@ -13,7 +13,7 @@ from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from splitbrain.errors import BenchError
 from splitbrain.support.module_path import PYTHON, child_variables
@@ -29,8 +29,6 @@ from .inline_workers import InlineWorker
 from .machine import Machine
 from .simulated_clock import SimulatedClock
 from .simulation import WORKSPACE, Simulation
-
-T = TypeVar("T")
 
 LAUNCHER_SOCKET: Final = ".launcher"
 """The Unix socket in the workspace through which the launcher connects to the bench."""
@@ -191,7 +189,7 @@ class TracedPipe:
         return self._has_ended or bool(self._messages)
 
 
-class SimulatedMailbox(Mailbox[T]):
+class SimulatedMailbox[T](Mailbox[T]):
     """A mailbox that advances virtual time while the main loop waits for an event."""
 
     def __init__(self, clock: SimulatedClock) -> None:

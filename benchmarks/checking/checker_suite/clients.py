@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from heapq import heapreplace
 from pathlib import Path
 from random import Random
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 import msgspec
 
@@ -72,7 +72,7 @@ def _corrupt(result: Any) -> Any:
     return UNWRITTEN
 
 
-Change: TypeAlias = tuple[str, Any, Any, Any]
+type Change = tuple[str, Any, Any, Any]
 """The function, input, output and next state."""
 
 

@@ -56,7 +56,7 @@ def _columns(recorded: Recorded, times: Times, part: Ints) -> RegisterColumns:
     return RegisterColumns(times, _array("B", recorded.kind[part]), _array("i", a), _array("i", b), len(values) - 1, 0)
 
 
-def _array(code: str, numbers: Ints) -> "array[int]":
+def _array(code: str, numbers: Ints) -> array[int]:
     column: array[int] = array(code)
     column.frombytes(numbers.astype(code).tobytes())
     return column

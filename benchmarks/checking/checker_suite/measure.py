@@ -114,7 +114,7 @@ def measure(row: Row, contender: str, path: Path, limits: Limits) -> Cell:
     return Cell(missing=f"failed: {last_error[0][:60]}")
 
 
-def _watch(cell: "subprocess.Popen[bytes]", output_file: Path, limits: Limits) -> bool:
+def _watch(cell: subprocess.Popen[bytes], output_file: Path, limits: Limits) -> bool:
     """Wait for the process, and return whether it was killed for exceeding the time limit."""
     clock = ~cell.pid << 3 | 2  # The id of its CPU clock on Linux; see clock_getcpuclockid(3).
     while True:

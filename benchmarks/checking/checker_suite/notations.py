@@ -4,13 +4,13 @@ import csv
 from collections.abc import Callable, Iterable, Iterator
 from datetime import UTC, datetime
 from io import StringIO
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 import msgspec
 
-Record: TypeAlias = dict[str, Any]
-Layout: TypeAlias = Callable[[Iterable[Record]], Iterable[Record]]
-Syntax: TypeAlias = Callable[[Iterable[Record]], bytes]
+type Record = dict[str, Any]
+type Layout = Callable[[Iterable[Record]], Iterable[Record]]
+type Syntax = Callable[[Iterable[Record]], bytes]
 
 EPOCH_SECONDS: Final = 1_767_225_600
 

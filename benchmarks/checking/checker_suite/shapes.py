@@ -5,14 +5,14 @@ a random time within its interval.
 """
 
 from dataclasses import dataclass
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 import numpy as np
 
 from splitbrain.checkers.linearizability.engines.columns import CAS, DIFFERS, NOWHERE, READ, WRITE
 
-Ints: TypeAlias = "np.ndarray[Any, np.dtype[np.int64]]"
-Flags: TypeAlias = "np.ndarray[Any, np.dtype[np.bool_]]"
+type Ints = np.ndarray[Any, np.dtype[np.int64]]
+type Flags = np.ndarray[Any, np.dtype[np.bool_]]
 
 OPEN: Final = -1
 """The return time of an operation that never completed."""

@@ -2,14 +2,14 @@
 
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
-from typing import Final, TypeAlias
+from typing import Final
 
 from .measure import RIVAL, Cell
 
-Results: TypeAlias = Mapping[tuple[str, int, str], Cell]
+type Results = Mapping[tuple[str, int, str], Cell]
 """Cells by series name, parameter value and contender."""
 
-Figure: TypeAlias = Callable[[Results], float | None]
+type Figure = Callable[[Results], float | None]
 """Computes a target's figure, or None if a measurement is missing."""
 
 

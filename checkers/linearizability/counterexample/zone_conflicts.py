@@ -20,7 +20,6 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Hashable, Iterator, Sequence, Set
 from functools import cached_property
 from math import inf
-from typing import TypeAlias
 
 from msgspec import Struct
 
@@ -29,7 +28,7 @@ from splitbrain.histories.operation import Operation
 from ...models.model import ANY, Access, Model
 from ...models.values import canonical
 
-Conflict: TypeAlias = tuple[Operation, ...]
+type Conflict = tuple[Operation, ...]
 """Operations that cannot all be linearized."""
 
 MAX_CONFLICTS = 64
@@ -73,7 +72,7 @@ class _Values(Struct):
     """By operation index."""
 
     @classmethod
-    def of(cls, model: Model, operations: Sequence[Operation]) -> "_Values":
+    def of(cls, model: Model, operations: Sequence[Operation]) -> _Values:
         assert model.access is not None
         values = cls(canonical(model.initial))
         for operation in operations:
@@ -149,7 +148,7 @@ def _unwritten_reads(values: _Values) -> Iterator[Conflict]:
             yield (min(readers, key=returned),)
 
 
-Block: TypeAlias = list[Hashable]
+type Block = list[Hashable]
 """The values of a chain, in the order in which they were held."""
 
 

@@ -44,12 +44,12 @@ class CellColumns(Struct, frozen=True):
     """
 
     times: Times
-    code: "array[int]"
-    ends: "array[int]"
-    instructions: "array[int]"
-    row: "array[int]"
-    elements: "array[int]"
-    list_ends: "array[int]"
+    code: array[int]
+    ends: array[int]
+    instructions: array[int]
+    row: array[int]
+    elements: array[int]
+    list_ends: array[int]
 
 
 def cell_columns(model: Model, operations: Sequence[Operation], repeats: int = 1) -> CellColumns | None:

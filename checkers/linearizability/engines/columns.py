@@ -33,8 +33,8 @@ NOWHERE: Final = -1
 class Times(Struct, frozen=True):
     """The call and return position of each operation, as arrays with typecode `i`."""
 
-    call: "array[int]"
-    return_: "array[int]"
+    call: array[int]
+    return_: array[int]
 
     def __len__(self) -> int:
         return len(self.call)
@@ -44,9 +44,9 @@ class RegisterColumns(Struct, frozen=True):
     """Operations on a register. Values are numbered from 0; `kind` is of type `B`, `a` and `b` of type `i`."""
 
     times: Times
-    kind: "array[int]"
-    a: "array[int]"
-    b: "array[int]"
+    kind: array[int]
+    a: array[int]
+    b: array[int]
     values: int  # The number of distinct values.
     initial: int
 
@@ -72,7 +72,7 @@ class TableColumns(Struct, frozen=True):
     """
 
     times: Times
-    code: "array[int]"
+    code: array[int]
     pure: bytes
     step: Callable[[int, int], int]
     initial: int

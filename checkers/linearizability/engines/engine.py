@@ -11,7 +11,6 @@ An *object* is an independent part of the history, usually one key. A *position*
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
-from typing import TypeAlias
 
 from msgspec import Struct
 
@@ -83,10 +82,10 @@ class Problem:
         return simplify(self.model, self.operations)
 
 
-Decider: TypeAlias = Callable[[Problem, Limits], EngineResult]
+type Decider = Callable[[Problem, Limits], EngineResult]
 """The function of an engine. It may raise InapplicableError, and LimitReachedError if it reaches a limit."""
 
-Solution: TypeAlias = "tuple[Operation, ...] | Conflict"
+type Solution = tuple[Operation, ...] | Conflict
 """A linearization, or a conflict that rules one out."""
 
 

@@ -14,7 +14,7 @@ which is 0 unless they reached a limit. The Python modules named below are in py
 from array import array
 from collections.abc import Callable, Iterator, Sequence
 from functools import cache
-from typing import Final, TypeAlias
+from typing import Final
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -30,6 +30,8 @@ from .cells import CellColumns, cell_columns
 from .columns import NEVER, RegisterColumns, TableColumns, Times, register_columns, table_columns
 from .meter import NO_LIMITS, LimitReachedError, Limits, Meter, StopReason
 from .search_result import ALL_RULES, STALL_CONFIGURATIONS, PruningRule, SearchMethod, SearchResult, Sweep
+lazy from .python import frontier, rank, tighten, wgl
+lazy from .python import zones as python_zones
 
 try:
     from ..._native import _kernel
@@ -44,7 +46,7 @@ _UNLIMITED: Final = 2**63
 _VALID, _INVALID, _UNDECIDED = range(3)
 """The outcome codes of native engines."""
 
-AnyColumns: TypeAlias = RegisterColumns | TableColumns | CellColumns
+type AnyColumns = RegisterColumns | TableColumns | CellColumns
 """The encodings that `search` accepts."""
 
 
@@ -57,17 +59,15 @@ class Decision(Struct, frozen=True, gc=False):
     valid: bool | None
     needs_search: bool
     configurations: int
-    rows: "array[int]"
+    rows: array[int]
 
 
-def ranked(columns: RegisterColumns, limits: Limits = NO_LIMITS) -> tuple[RegisterColumns, "array[int]"]:
+def ranked(columns: RegisterColumns, limits: Limits = NO_LIMITS) -> tuple[RegisterColumns, array[int]]:
     """Sort operations by call, and replace timestamps with positions (rank.py). Also return their original numbers.
 
     The input's `call` and `return_` have typecode `q`, in any unit and order. May raise LimitReachedError.
     """
     if not NATIVE:
-        from .python import rank
-
         return rank.ranked(columns, Meter(limits))
     times = columns.times
     arrays = columns.kind, columns.a, columns.b, times.call, times.return_
@@ -77,11 +77,9 @@ def ranked(columns: RegisterColumns, limits: Limits = NO_LIMITS) -> tuple[Regist
 def zones(columns: RegisterColumns, limits: Limits = NO_LIMITS) -> SearchResult | None:
     """Check a register with uniquely written values in linear time (zones.py). Return None if zones do not suffice."""
     if not NATIVE:
-        from .python import zones
-
         try:
-            order = zones.decide(columns, Meter(limits))
-        except zones.InapplicableError:
+            order = python_zones.decide(columns, Meter(limits))
+        except python_zones.InapplicableError:
             return None
         except LimitReachedError as spent:
             return SearchResult(None, reason=spent.args[0])
@@ -118,8 +116,6 @@ def search(
     if method is SearchMethod.SEGMENT or (method is SearchMethod.REPAIR and not isinstance(columns, RegisterColumns)):
         raise ValueError(f"{method.name} alone does not search these columns")
     if not NATIVE and not isinstance(columns, CellColumns):
-        from .python import wgl
-
         return wgl.search(columns, limits, rules, method, stall_threshold)
     configurations = _UNLIMITED if limits.configurations is None else limits.configurations
     options = int(rules), int(method), stall_threshold, configurations, *_limit_arguments(limits)
@@ -145,11 +141,9 @@ def search(
     )
 
 
-def sweep(columns: RegisterColumns, counters: "array[int]", width: int, limits: Limits, *, is_relaxed: bool) -> Sweep:
+def sweep(columns: RegisterColumns, counters: array[int], width: int, limits: Limits, *, is_relaxed: bool) -> Sweep:
     """Run a breadth-first search of bounded width (frontier.py)."""
     if not NATIVE:
-        from .python import frontier
-
         return frontier.sweep(columns, counters, width, limits, is_relaxed=is_relaxed)
     options = is_relaxed, width, _UNLIMITED if limits.configurations is None else limits.configurations
     reason, work, stuck_at, is_exact, trail = _kernel.sweep(
@@ -167,8 +161,6 @@ def tightened(columns: RegisterColumns, limits: Limits = NO_LIMITS) -> tuple[Reg
     """
     if NATIVE:
         return _unpacked(columns, limits, *_kernel.tighten(*_register_arguments(columns), *_limit_arguments(limits)))
-    from .python import tighten
-
     numbers, call, return_ = tighten.tightened(columns, Meter(limits))
     kind = array("B", map(columns.kind.__getitem__, numbers))
     a = array("i", map(columns.a.__getitem__, numbers))
@@ -214,7 +206,7 @@ def _verify_in_python(
     return all(end == NEVER for operation, end in enumerate(return_) if not done[operation])
 
 
-def registers(columns: "_History", values: "_Values", limits: Limits) -> "list[array[int]] | None":
+def registers(columns: _History, values: _Values, limits: Limits) -> list[array[int]] | None:
     """Build the register columns of a history natively (registers.hpp). Return None if an operation is malformed.
 
     May raise LimitReachedError.
@@ -236,9 +228,9 @@ def reference_search(columns: CellColumns, limits: Limits = NO_LIMITS) -> bool |
 
 def decide_registers(
     columns: RegisterColumns,
-    rows: "array[int]",
-    ends: "array[int]",
-    values: "array[int]",
+    rows: array[int],
+    ends: array[int],
+    values: array[int],
     configurations: Sequence[int],
     limits: Limits,
 ) -> Iterator[Decision]:
@@ -260,7 +252,7 @@ def decide_registers(
     )
 
 
-def decide_strings(history: Columns, rows: "array[int]", ends: "array[int]", limits: Limits) -> Iterator[Decision]:
+def decide_strings(history: Columns, rows: array[int], ends: array[int], limits: Limits) -> Iterator[Decision]:
     """Find linearizations of strings whose texts are written once, until a limit is reached. Native code only.
 
     `rows` are grouped by key, and exclude failures. This never reports a key as invalid (strings.hpp).
@@ -280,15 +272,15 @@ def _decisions(*raw: bytes) -> Iterator[Decision]:
         begin = end
 
 
-def _cell_arguments(columns: CellColumns) -> "tuple[array[int], ...]":
+def _cell_arguments(columns: CellColumns) -> tuple[array[int], ...]:
     times = columns.times
     lists = (columns.elements, columns.list_ends)
     return columns.code, times.call, times.return_, columns.ends, columns.instructions, columns.row, *lists
 
 
-_History: TypeAlias = "tuple[array[int], array[int], array[int], array[int], array[int], array[int], array[int]]"
-_Values: TypeAlias = "tuple[bytes, array[int], array[int], array[int], bytes, int]"
-_RegisterArguments: TypeAlias = "tuple[array[int], array[int], array[int], array[int], array[int], int, int]"
+type _History = tuple[array[int], array[int], array[int], array[int], array[int], array[int], array[int]]
+type _Values = tuple[bytes, array[int], array[int], array[int], bytes, int]
+type _RegisterArguments = tuple[array[int], array[int], array[int], array[int], array[int], int, int]
 
 
 def _register_arguments(columns: RegisterColumns) -> _RegisterArguments:
@@ -303,7 +295,7 @@ def _limit_arguments(limits: Limits) -> tuple[float, int, bytearray]:
 
 def _unpacked(
     columns: RegisterColumns, limits: Limits, reason: int, *rows: bytes
-) -> tuple[RegisterColumns, "array[int]"]:
+) -> tuple[RegisterColumns, array[int]]:
     """Decode the native result of `rank` or `tighten`: new columns, and the original number of each row."""
     _raise_if_stopped(reason)
     meter = Meter(limits)
@@ -315,7 +307,7 @@ def _unpacked(
     return replace(columns, times=Times(call, return_), kind=kind, a=a, b=b), numbers
 
 
-def _to_array(typecode: str, raw: bytes) -> "array[int]":
+def _to_array(typecode: str, raw: bytes) -> array[int]:
     numbers: array[int] = array(typecode)
     numbers.frombytes(raw)
     return numbers

@@ -38,10 +38,10 @@ class Objects(Struct, frozen=True):
 
     keys: Sequence[Value]
     operations: Sequence[int]
-    ends: "array[int]"
-    rows: "array[int]"
+    ends: array[int]
+    rows: array[int]
 
-    def rows_of(self, index: int) -> "array[int]":
+    def rows_of(self, index: int) -> array[int]:
         """Return the rows of the object `keys[index]`."""
         return self.rows[self.ends[index - 1] if index else 0 : self.ends[index]]
 
@@ -64,7 +64,7 @@ def objects(model: Model, history: Columns) -> Objects:
     return Objects([*object_ids], sizes, ends, rows)
 
 
-def columns_of(model: Model, history: Columns, rows: "array[int]", limits: Limits) -> CellColumns | TableColumns | None:
+def columns_of(model: Model, history: Columns, rows: array[int], limits: Limits) -> CellColumns | TableColumns | None:
     """Encode one object's rows for a search. Return None if most of them would need a step in Python.
 
     May raise TooManyStatesError, LimitReachedError, or HistoryError for an operation that the model rejects.
@@ -87,7 +87,7 @@ def columns_of(model: Model, history: Columns, rows: "array[int]", limits: Limit
     return replace(columns, times=times, code=take_rows(columns.code, example_of_row))
 
 
-def decide(columns: CellColumns | TableColumns, rows: "array[int]", limits: Limits) -> kernel.Decision:
+def decide(columns: CellColumns | TableColumns, rows: array[int], limits: Limits) -> kernel.Decision:
     """Search one object, and verify the order that is found. Raises TooManyStatesError and LimitReachedError."""
     result = kernel.search(columns, limits)
     order = array("i", result.order)

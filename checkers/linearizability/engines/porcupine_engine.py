@@ -10,6 +10,8 @@ from ...models.values import canonical
 from ...verdict import Validity
 from .engine import EngineResult, Problem, limit_reached
 from .meter import Limits, StopReason
+lazy from ... import porcupine
+lazy from ...porcupine import StepTimeout
 
 CONFIGURATION_BYTES = 1_000
 """Approximate bytes per configuration, including the path to it."""
@@ -27,8 +29,6 @@ def decide(problem: Problem, limits: Limits) -> EngineResult:
 
 def search(model: Model, operations: Sequence[Operation], budget: Budget) -> EngineResult:
     """Decide by searching for a linearization (see porcupine/search.py). Exponential at worst."""
-    from ... import porcupine  # Rarely needed, so it should not slow down startup.
-
     if budget.seconds == 0:  # To Porcupine, a timeout of 0 means no limit.
         return EngineResult(Validity.UNKNOWN, reason=limit_reached(StopReason.TIME, None), limit=StopReason.TIME)
     table = _Table(model, budget.stop)
@@ -105,8 +105,6 @@ class _Table:
 
     def step(self, state: int, operation: int, _output: object) -> tuple[bool, int]:
         if self.stop[0]:
-            from ...porcupine import StepTimeout
-
             raise StepTimeout  # Ends the search with an unknown result.
         transition = self.steps.get((state, operation))
         if transition is None:

@@ -49,9 +49,9 @@ class Registers(Struct, frozen=True):
 
     keys: Sequence[Value]
     operations: Sequence[int]
-    ends: "array[int]"
-    values: "array[int]"
-    rows: "array[int]"
+    ends: array[int]
+    values: array[int]
+    rows: array[int]
     columns: RegisterColumns
 
     def __len__(self) -> int:
@@ -141,7 +141,7 @@ def _split_natively(history: Columns, values: ValueTables, limits: Limits) -> Re
     return () if arrays is None else as_registers(history, arrays)
 
 
-def as_registers(history: Columns, arrays: "Sequence[array[int]]") -> Registers:
+def as_registers(history: Columns, arrays: Sequence[array[int]]) -> Registers:
     """Wrap the arrays that `kernel.registers` returned for this history."""
     ends, counts, examples, sizes, rows, kind, a, b, call, return_ = arrays
     keys = [history.values[history.key[example]] for example in examples]

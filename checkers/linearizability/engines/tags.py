@@ -107,7 +107,7 @@ class _Rows:
         self.is_done = take_rows(array("B", [0, 1, 1]), array("i", truth))  # Whether the output is not False.
         outputs = take_rows(numbers.same, history.output)
 
-        def part(table: "array[int]", column: "array[int]", rows: "array[int]") -> "array[int]":
+        def part(table: array[int], column: array[int], rows: array[int]) -> array[int]:
             return take_rows(table, take_rows(column, rows))
 
         # Select the rows of each type of operation.
@@ -140,20 +140,20 @@ class _Rows:
         self.expected = _scatter(nulls, put_ifs + delete_ifs, conditions)
         self.with_content = puts + _non_null_rows(found_gets, self.content) if self.are_supported else puts
 
-    def _rows_named(self, *names: str) -> "array[int]":
+    def _rows_named(self, *names: str) -> array[int]:
         history = self._history
         return rows_with(history.f, {number for number in distinct(history.f) if history.values[number] in names})
 
-    def _has_wildcard(self, replacing: "array[int]", deleting: "array[int]") -> bool:
+    def _has_wildcard(self, replacing: array[int], deleting: array[int]) -> bool:
         values: Sequence[Any] = self._history.values
         pairs, tags = (map(values.__getitem__, take_rows(self._history.input, rows)) for rows in (replacing, deleting))
         return EXISTS in map(itemgetter(0), pairs) or EXISTS in tags
 
-    def split(self, rows: "array[int]") -> "tuple[array[int], array[int]]":
+    def split(self, rows: array[int]) -> tuple[array[int], array[int]]:
         """Split the rows into tagged and untagged ones."""
         return _non_null_rows(rows, self.tag), filter_rows(rows, self.tag, {_MISSING})
 
-    def with_second_content(self, rows: "array[int]") -> "array[int]":
+    def with_second_content(self, rows: array[int]) -> array[int]:
         """Return the rows that introduce a different content for an earlier row's tag."""
         key, tag, content = (take_rows(each, rows) for each in (self.key, self.tag, self.content))
         # The first row of each group.
@@ -161,12 +161,12 @@ class _Rows:
         return take_rows(rows, array("i", {*pairs} - {*tags} if len(pairs) > len(tags) else ()))
 
 
-def _range_array(size: int) -> "array[int]":
+def _range_array(size: int) -> array[int]:
     """Return the array 0, 1, 2, … without creating int objects."""
     return sort_into_groups(array("i", [0]) * size, 1)[0]
 
 
-def _non_null_rows(rows: "array[int]", column: "array[int]") -> "array[int]":
+def _non_null_rows(rows: array[int], column: array[int]) -> array[int]:
     """Return the rows in which the column is not null."""
     is_filled = array("B", [1]) * len(rows)
     for i in rows_with(take_rows(column, rows), {_MISSING}):
@@ -174,7 +174,7 @@ def _non_null_rows(rows: "array[int]", column: "array[int]") -> "array[int]":
     return take_rows(rows, rows_with(is_filled, {1}))
 
 
-def _scatter(column: "array[int]", rows: "array[int]", cells: "array[int]") -> "array[int]":
+def _scatter(column: array[int], rows: array[int], cells: array[int]) -> array[int]:
     """Return a copy of the column with `cells` written to `rows`."""
     changed = column[:]
     for row, cell in zip(rows, cells, strict=True):

@@ -81,7 +81,7 @@ def refuted_at(columns: RegisterColumns, limits: Limits) -> int | None:
 
 
 def bounded_search(
-    columns: RegisterColumns, counters: "array[int]", width: int, limits: Limits, *, is_relaxed: bool
+    columns: RegisterColumns, counters: array[int], width: int, limits: Limits, *, is_relaxed: bool
 ) -> SearchResult:
     """Run one restricted or relaxed search. An undecided result without a `reason` needs a greater width."""
     sweep = kernel.sweep(columns, counters, width, limits, is_relaxed=is_relaxed)
@@ -95,7 +95,7 @@ def bounded_search(
     return result
 
 
-def counters_of(columns: RegisterColumns) -> "array[int] | None":
+def counters_of(columns: RegisterColumns) -> array[int] | None:
     """For each timed-out update, a bit mask of the counters that it increments. None if counting does not apply.
 
     The lowest bit is the counter of its class. The other counters each cover all updates to a set of values, and
@@ -123,7 +123,7 @@ def counters_of(columns: RegisterColumns) -> "array[int] | None":
     return counters
 
 
-def _linearization(columns: RegisterColumns, counters: "array[int]", updates: Iterable[tuple[int, int]]) -> list[int]:
+def _linearization(columns: RegisterColumns, counters: array[int], updates: Iterable[tuple[int, int]]) -> list[int]:
     """Complete the updates of a search with the reads, and with the writes that were overwritten at once."""
     updates_at = defaultdict(list)
     for position, update in updates:

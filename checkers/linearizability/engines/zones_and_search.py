@@ -18,6 +18,7 @@ from .columns import NEVER, RegisterColumns, TableColumns, TooManyStatesError
 from .engine import EngineResult, InapplicableError, Problem, limit_reached
 from .meter import LimitReachedError, Limits
 from .search_result import SearchResult
+lazy from . import timeouts
 
 
 def zones(problem: Problem, limits: Limits) -> EngineResult:
@@ -73,8 +74,6 @@ def _search_register(columns: RegisterColumns, limits: Limits) -> tuple[SearchRe
         return SearchResult(None, reason=spent.args[0]), range(len(columns.kind))
     if NEVER not in smaller.times.return_:  # No operation of unknown outcome is left.
         return kernel.search(smaller, limits), numbers
-    from . import timeouts
-
     return timeouts.search(smaller, limits), numbers
 
 

@@ -5,7 +5,7 @@ possible invocation time: if the history is invalid even then, it is invalid for
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 import msgspec
 
@@ -20,7 +20,7 @@ from ..parsers.records import Records
 from ..rows.time_order import in_time_order
 from ..vocabulary import NEMESIS, READ_OPS, operation
 
-Event: TypeAlias = dict[Any, Any]
+type Event = dict[Any, Any]
 
 _NO_CALLS_WARNING: Final = (
     "the file has no invocations, so each operation may have begun as soon as its process was free"

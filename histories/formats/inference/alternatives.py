@@ -13,7 +13,7 @@ the user or the file states it, as in `key=x` or `status=rejected`.
 import re
 from collections.abc import Iterator, Sequence
 from itertools import combinations
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from ...field_mapping import Ambiguity, field_option, option_token
 from ..error_texts import is_lost
@@ -31,9 +31,7 @@ from ..vocabulary import (
 from .builder import MappingBuilder
 from .errors import is_unspecific
 from .hints import is_negative, means_lock_held
-
-if TYPE_CHECKING:
-    from ..mapping.cells import Cells
+lazy from ..mapping.cells import Cells
 
 _OVERRIDES: Final = {"info": {"ok"}, "fail": {"ok", "info"}, "false": {"ok", "info"}, "absent": {"info"}}
 """The statuses that each meaning contradicts, and prevails over in `Cells.ending_meanings`."""
@@ -123,7 +121,7 @@ class _Source(NamedTuple):
     tokens: Sequence[Any]
 
 
-def ask_about_overridden_statuses(builder: MappingBuilder, cells: "Cells") -> None:
+def ask_about_overridden_statuses(builder: MappingBuilder, cells: Cells) -> None:
     """Offer to ignore a field that overrides an explicit outcome. It may describe one attempt, or the server.
 
     So may a status under an unknown name, such as `health=timeout`, which overrides the operation's recorded end.
@@ -147,7 +145,7 @@ def ask_about_overridden_statuses(builder: MappingBuilder, cells: "Cells") -> No
         builder.ask(f"whether `{'+'.join(fields)}` decides the outcome", choices)
 
 
-def _is_inside_written_value(cells: "Cells", field: str) -> bool:
+def _is_inside_written_value(cells: Cells, field: str) -> bool:
     """Whether the field is nested in one named like an input or a value, and no read has it."""
     *outer, _ = field.split(".")
     meanings = {meaning for name in outer for meaning in candidate_meanings(name)}
@@ -158,7 +156,7 @@ def _is_inside_written_value(cells: "Cells", field: str) -> bool:
     return all(token is None for kind, token in tokens if kind in READ_OPS)
 
 
-def _sources(cells: "Cells") -> Iterator[_Source]:
+def _sources(cells: Cells) -> Iterator[_Source]:
     """Yield the columns of statuses, errors and remarks, then the timeout flag, and then the responses."""
     separate_fields = {role: iter(cells.fields(role)) for role in ("outcome", "remark")}  # one column for each
     for role, tokens in cells.endings():
@@ -171,7 +169,7 @@ def _sources(cells: "Cells") -> Iterator[_Source]:
         yield _Source("output", (), ["ok" if has_response else None for has_response in _have_responses(cells)])
 
 
-def _have_responses(cells: "Cells") -> Iterator[bool]:
+def _have_responses(cells: Cells) -> Iterator[bool]:
     """Yield whether each operation has a response that may show a success, as in `write → OK` or `read → 5`.
 
     The wording of a text is not examined, because the sample of a large file does not have every text.

@@ -1,19 +1,23 @@
 """Runs the inference steps in order."""
 
-from typing import TYPE_CHECKING
-
 from ...field_mapping import NO_OPTIONS, FieldMapping, Options
 from ...history import History
 from ..jepsen.kafka_steps import are_kafka_steps
 from ..mapping.responses import ResponseViews
 from .builder import MappingBuilder
 from .queues import ask_about_queues
+lazy from ..mapping.operations import operations_of
+lazy from ..rows.table import Table
+lazy from .fields import infer_fields
+lazy from .layout import infer_layout
+lazy from .outcomes import infer_outcomes
+lazy from .own_operations import infer_own_responses
+lazy from .responses import interpret_responses
+lazy from .rounding import infer_rounding
+lazy from .spellings import infer_spellings
 
-if TYPE_CHECKING:
-    from ..rows.table import Table
 
-
-def infer(records: "Table | History", options: Options = NO_OPTIONS) -> FieldMapping:
+def infer(records: Table | History, options: Options = NO_OPTIONS) -> FieldMapping:
     """Infer a field mapping. A `History` already has known fields, so only its responses are inferred.
 
     Raises `HistoryError` with advice if no mapping fits the records.
@@ -22,13 +26,6 @@ def infer(records: "Table | History", options: Options = NO_OPTIONS) -> FieldMap
         builder = MappingBuilder(options, records.reading or FieldMapping())
         infer_responses(builder, records)
         return builder.build()
-    from ..mapping.operations import operations_of  # known formats need none of these modules
-    from .fields import infer_fields
-    from .layout import infer_layout
-    from .outcomes import infer_outcomes
-    from .rounding import infer_rounding
-    from .spellings import infer_spellings
-
     builder = MappingBuilder(options, FieldMapping(records=len(records.lines)))
     for step in (infer_layout, infer_fields, infer_spellings, infer_rounding, infer_outcomes):
         step(builder, records)
@@ -41,8 +38,6 @@ def infer(records: "Table | History", options: Options = NO_OPTIONS) -> FieldMap
 def infer_responses(builder: MappingBuilder, history: History) -> None:
     """Decide the meanings of a history's responses. Raises `HistoryError` if the written values are missing."""
     if builder.is_for_own_model:
-        from .own_operations import infer_own_responses  # known formats need none of its rules
-
         infer_own_responses(builder, history)
         return
     if are_kafka_steps(history.columns):
@@ -57,6 +52,4 @@ def infer_responses(builder: MappingBuilder, history: History) -> None:
     # Fast path: no response can be a token.
     if (names_only_fields and responses.are_all_written()) or (not builder.options and responses.are_all_tags()):
         return
-    from .responses import interpret_responses  # Most files take the fast path, and need none of its rules.
-
     interpret_responses(builder, history)

@@ -6,7 +6,7 @@ values is inferred, and only the last attempt may fail.
 """
 
 from itertools import permutations
-from typing import Final, TypeAlias
+from typing import Final
 
 from splitbrain.support.advice import spelled
 
@@ -17,7 +17,7 @@ from ..vocabulary import READ_OPS, WRITE_OPS
 from .hints import types
 from .sample import Sample
 
-Choices: TypeAlias = list[dict[str, str]]
+type Choices = list[dict[str, str]]
 
 
 def parts_before_other_inputs(sample: Sample) -> None:

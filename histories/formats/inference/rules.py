@@ -1,19 +1,15 @@
 """The result types of inference rules, and two ways to evaluate a list of rules."""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import ParamSpec, TypeAlias, TypeVar
 
-P = ParamSpec("P")
-T = TypeVar("T")
-
-Meanings: TypeAlias = Sequence[str] | None
+type Meanings = Sequence[str] | None
 """A token's possible meanings, most likely first, or None if the rule does not apply. Several form an ambiguity."""
 
-Choices: TypeAlias = Sequence[Mapping[str, str]] | None
+type Choices = Sequence[Mapping[str, str]] | None
 """Possible assignments of meanings to fields, most likely first. Several form an ambiguity."""
 
 
-def first_result(rules: Iterable[Callable[P, T | None]], *args: P.args, **kwargs: P.kwargs) -> T | None:
+def first_result[**P, T](rules: Iterable[Callable[P, T | None]], *args: P.args, **kwargs: P.kwargs) -> T | None:
     """The result of the first rule that applies. A rule that does not apply returns None."""
     for rule in rules:
         if (result := rule(*args, **kwargs)) is not None:
@@ -21,6 +17,6 @@ def first_result(rules: Iterable[Callable[P, T | None]], *args: P.args, **kwargs
     return None
 
 
-def any_holds(rules: Iterable[Callable[P, object]], *args: P.args, **kwargs: P.kwargs) -> bool:
+def any_holds[**P](rules: Iterable[Callable[P, object]], *args: P.args, **kwargs: P.kwargs) -> bool:
     """Whether one of the rules holds."""
     return any(rule(*args, **kwargs) for rule in rules)

@@ -24,6 +24,7 @@ from ..parsers.forms import FIELDS, record_of, value_of
 from ..parsers.lines import Record, Source
 from ..rows.table import Table
 from ..vocabulary import NEMESIS
+lazy from ..extra_fields import are_ignored
 
 _USED: Final = {*FIELDS.values(), "output"}
 _TYPES: Final = (":invoke", ":ok", ":fail", ":info")
@@ -44,8 +45,6 @@ def read(path: str, data: bytes, allow_fixed_mapping: bool = True, options: Opti
     if not allow_fixed_mapping or not all(map(_is_op, client_maps)) or (for_own_model and unused):
         return table_of(_to_record)
     if has_extra_fields("jepsen", unused):
-        from ..extra_fields import are_ignored  # Inference is slow to load.
-
         table = table_of(_to_record)
         if not are_ignored(unused, table, options):
             return table
@@ -120,7 +119,9 @@ def write(history: History) -> bytes:
     invoked: dict[int, Invocation] = {}
     maps = ({"index": index, **_fields(event, invoked)} for index, event in enumerate(history.events()))
     try:
-        return "".join(f"{{{', '.join(map(_entry, fields, fields.values()))}}}\n" for fields in maps).encode()
+        return "".join(
+            f"{{{', '.join(map(_entry, fields, fields.values(), strict=False))}}}\n" for fields in maps
+        ).encode()
     except UnicodeEncodeError:
         raise HistoryError("a string contains an unpaired Unicode surrogate: replace it") from None
     except ValueError:

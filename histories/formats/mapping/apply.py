@@ -5,25 +5,20 @@ replaces response tokens such as `nil`. A client continues as a new process afte
 `with_whole_sessions` undoes that where the operation was only a read.
 """
 
-from typing import TYPE_CHECKING
-
 from ...field_mapping import FieldMapping
 from ...history import History
 from ..rows.sessions import with_whole_sessions
 from .deletes import rewrite_deletes
 from .responses import with_meanings
+lazy from ..rows.table import Table
+lazy from .operations import operations_of, tagged, without_retries
 
-if TYPE_CHECKING:
-    from ..rows.table import Table
 
-
-def apply(mapping: FieldMapping, records: "Table | History") -> History:
+def apply(mapping: FieldMapping, records: Table | History) -> History:
     """Build the history from the records. Raises `HistoryError` for a record that does not fit the mapping."""
     if isinstance(records, History):
         history = with_meanings(mapping, with_whole_sessions(records, mapping.names))
         return rewrite_deletes(mapping, history).with_reading(mapping)
-    from .operations import operations_of, tagged, without_retries  # known formats do not need it
-
     history = with_meanings(mapping, with_whole_sessions(operations_of(mapping, records), mapping.names))
     has_tags = mapping.fields.get("tag") or mapping.fields.get("ifmatch")
     history = tagged(mapping, records, history) if has_tags else history

@@ -194,7 +194,7 @@ class Cells:
             recognized = (error for error in non_blank if is_missing(error) or is_silent_on_key(error))
             return next(recognized, non_blank[0] if non_blank else errors[0])
 
-        return [*map(most_informative, *columns)]
+        return [*map(most_informative, *columns, strict=False)]
 
     def _error_words(self, field: str) -> list[Any]:
         values = self._values_in([field], self.layout.completion_rows)
@@ -257,7 +257,7 @@ class Cells:
             by_precedence = ("unchanged", "absent", "false", "fail", "info")
             return next((meaning for meaning in by_precedence if meaning in meanings), "ok")
 
-        return [*map(combined_meaning, self.f, *(column for _, column in endings))]
+        return [*map(combined_meaning, self.f, *(column for _, column in endings), strict=False)]
 
     def unchanged_tags(self) -> list[Any]:
         """Return the tag that each operation would confirm with a "not modified" response, or None if it is unknown."""

@@ -237,7 +237,7 @@ def _sort_events(
     times = values_at(time_by_row, rows)
     slack = (max(times) - min(times)) // JEPSEN_SLACK_DIVISOR if table.format == "jepsen" and None not in times else 0
     # Keep line order unless some time is more than `slack` behind the latest one before it.
-    if None in times or max(map(sub, accumulate(times, max), times)) <= slack:
+    if None in times or max(map(sub, accumulate(times, max), times, strict=False)) <= slack:
         return rows, ""
     if event_types[rows[-1]] == "invoke" and all(earlier >= later for earlier, later in pairwise(times)):
         return rows[::-1], "time"  # the newest line is the first

@@ -18,6 +18,8 @@ from contextlib import suppress
 from functools import cached_property
 from itertools import chain, count
 from typing import Any
+lazy from ast import literal_eval
+lazy from binascii import a2b_base64
 
 import msgspec
 from msgspec.structs import replace
@@ -46,14 +48,14 @@ class ResponseViews:
         self._inputs: dict[str, Set[Any]] = {}
         self._rows: dict[tuple[str, bool], array[int]] = {}
 
-    def rows(self, f: str, *, ok: bool = True) -> "array[int]":
+    def rows(self, f: str, *, ok: bool = True) -> array[int]:
         """Return the rows of the operations called `f`. By default, include only successful ones."""
         if (f, ok) not in self._rows:
             rows = rows_with(self.columns.f, {number for number, name in self.functions.items() if name == f})
             self._rows[f, ok] = take_rows(rows, rows_with(take_rows(self.columns.outcome, rows), {0})) if ok else rows
         return self._rows[f, ok]
 
-    def cells_of(self, f: str, column: "array[int]", *, ok: bool = True) -> "array[int]":
+    def cells_of(self, f: str, column: array[int], *, ok: bool = True) -> array[int]:
         """Return the column's cells in `rows(f, ok=ok)`."""
         return take_rows(column, self.rows(f, ok=ok))
 
@@ -63,7 +65,7 @@ class ResponseViews:
             self._inputs[f] = self.distinct(self.cells_of(f, self.columns.input, ok=False))
         return self._inputs[f]
 
-    def distinct(self, cells: "array[int]") -> set[Any]:
+    def distinct(self, cells: array[int]) -> set[Any]:
         """The values in the cells. Of equal ones, such as 1 and true, the first counts."""
         return {*distinct_values(cells, self.values)}
 
@@ -267,7 +269,7 @@ def _by_typed_value(token_meanings: Mapping[str, str]) -> dict[tuple[type, Value
     return {(type(value), value): meaning for value, meaning in parsed}
 
 
-def _replace_cells(column: "array[int]", rows: "array[int]", replacements: Mapping[int, int], value_count: int) -> None:
+def _replace_cells(column: array[int], rows: array[int], replacements: Mapping[int, int], value_count: int) -> None:
     """Apply the replacements to these rows of a column. All cells must be below `value_count`."""
     table = array("i", [0]) * value_count
     scatter(table, array("i", replacements), array("i", replacements.values()))
@@ -309,9 +311,6 @@ def without_option_tag(text: str) -> str:
 
 def _decodings(response: Any) -> Iterator[Any]:
     """Yield possible decodings of a response: a string, a literal, bytes, base64, JSON, or a one-cell query result."""
-    from ast import literal_eval
-    from binascii import a2b_base64
-
     if type(response) is int:
         yield str(response)
     if type(response) is tuple and len(response) == 1 and type(response[0]) is tuple and len(response[0]) == 1:

@@ -22,14 +22,14 @@ from collections.abc import Iterator
 from decimal import Decimal
 from fractions import Fraction
 from functools import lru_cache
-from typing import Any, Final, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple
 
 from splitbrain.errors import HistoryError
 
 from ...operation import Value
 from .lines import shorten
 
-Form: TypeAlias = Any
+type Form = Any
 """A parsed EDN value: any type in the right column of the table above."""
 
 MAX_DEPTH: Final = 200
@@ -202,7 +202,7 @@ def _tagged(tag: str, form: Form) -> Form:
     return {Keyword(re.sub("^:_/", ":", full[key])) if key in full else key: held for key, held in form.items()}
 
 
-_NO_ATOM: Final = object()
+_NO_ATOM: Final = sentinel("_NO_ATOM")
 _NAMED: Final = {"nil": None, "true": True, "false": False, "##Inf": math.inf, "##-Inf": -math.inf, "##NaN": math.nan}
 _CHARACTERS: Final = {"newline": "\n", "return": "\r", "space": " ", "tab": "\t", "backspace": "\b", "formfeed": "\f"}
 _NUMBER: Final = re.compile(

@@ -4,7 +4,8 @@ import re
 from codecs import utf_8_decode
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Final, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, Final
+lazy import json
 
 import msgspec
 
@@ -14,13 +15,12 @@ from ...operation import Value
 from ...time_limit import with_deadline_checks
 
 if TYPE_CHECKING:
-    RawValue: TypeAlias = Value
+    type RawValue = Value
 else:
     RawValue = bool | int | float | str | list[Any] | None
 """A decoded value that may still contain lists of anything. `History.from_events` validates and converts it."""
 
-Record: TypeAlias = dict[str, Any]
-Row = TypeVar("Row")
+type Record = dict[str, Any]
 
 UNDECODABLE: Final = (msgspec.DecodeError, ValueError, RecursionError)
 """The errors that decoders raise for a text that they cannot read."""
@@ -43,7 +43,7 @@ class Source:
         self.truncated_record: Record = {}
         """The complete fields of that record, as far as they are known."""
 
-    def lines(self, decode: Callable[[bytes], Row], first: int = 1) -> Iterator[Row]:
+    def lines[Row](self, decode: Callable[[bytes], Row], first: int = 1) -> Iterator[Row]:
         """Yield the decoded non-blank JSON lines, starting at line `first`. Raises `HistoryError`.
 
         A truncated last line, as left by a process that was killed while writing, is skipped with a warning.
@@ -125,8 +125,6 @@ _TRUNCATED_TOKEN: Final = r"""(?s)|"(?:[^"\\]++|\\.)*+\\?|t(ru?)?|f(a(ls?)?)?|n(
 
 def describe_json_error(error: Exception, data: bytes) -> str:
     """A short reason why the bytes cannot be read as JSON, from the decoder's error."""
-    import json  # slow to load
-
     if isinstance(error, RecursionError):
         return "nested too deeply"
     if not data.strip(b"\0"):

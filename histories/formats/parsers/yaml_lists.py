@@ -3,6 +3,8 @@
 import re
 from typing import Any, Final
 
+lazy import yaml
+
 from splitbrain.errors import HistoryError
 
 from ...value import MAX_DEPTH
@@ -45,8 +47,6 @@ def documents(source: Source, text: str) -> tuple[list[Any], dict[int, int]]:
 
     The values are built from the events of the parser, so an alias is refused before it can expand.
     """
-    import yaml  # slow to load
-
     parsed: list[Any] = []
     lines: dict[int, int] = {}
     open_collections: list[tuple[Any, list[Any]]] = []  # Each one's start event, and its parent's items.

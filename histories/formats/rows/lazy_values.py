@@ -37,7 +37,7 @@ class LazyValues(Sequence[Value]):
     """
 
     def __init__(
-        self, text: bytes, starts: "array[int]", sizes: "array[int]", step_counts: "array[int]", others: Iterable[Value]
+        self, text: bytes, starts: array[int], sizes: array[int], step_counts: array[int], others: Iterable[Value]
     ) -> None:
         """`others` are the values without steps, in order."""
         self.text = text
@@ -53,7 +53,7 @@ class LazyValues(Sequence[Value]):
     def __getitem__(self, number: int) -> Value: ...
     @overload
     def __getitem__(self, number: slice) -> Sequence[Value]: ...
-    def __getitem__(self, number: int | slice) -> "Value | Sequence[Value]":
+    def __getitem__(self, number: int | slice) -> Value | Sequence[Value]:
         if isinstance(number, slice):
             return [*map(self.__getitem__, range(len(self))[number])]
         if number not in self._decoded:

@@ -35,10 +35,12 @@ def recoded(columns: Columns, name: str, convert: Callable[..., Any], *sources: 
     `convert` is called once per distinct combination of arguments.
     """
     row_groups, first_rows = group_equal_rows(*(getattr(columns, source) for source in sources or [name]))
-    converted = [*map(convert, *(_values(columns, source, first_rows) for source in sources or [name]))]
+    converted = [*map(convert, *(_values(columns, source, first_rows) for source in sources or [name]), strict=False)]
     index_by_group = take_rows(getattr(columns, name), first_rows)
     # Only the groups for which `convert` returned a different object need a new index.
-    changed = [*compress(count(), map(is_not, converted, map(columns.values.__getitem__, index_by_group)))]
+    changed = [
+        *compress(count(), map(is_not, converted, map(columns.values.__getitem__, index_by_group), strict=False))
+    ]
     if not changed and not sources:
         return columns
     values = [*columns.values]
@@ -49,7 +51,7 @@ def recoded(columns: Columns, name: str, convert: Callable[..., Any], *sources: 
     return replace(columns, **{name: take_rows(index_by_group, row_groups)}, values=values)
 
 
-def _values(columns: Columns, name: str, rows: "array[int]") -> Iterator[Any]:
+def _values(columns: Columns, name: str, rows: array[int]) -> Iterator[Any]:
     return map((OUTCOMES if name == "outcome" else columns.values).__getitem__, take_rows(getattr(columns, name), rows))
 
 
@@ -81,7 +83,7 @@ def build_columns(
     values: list[Value] = [None]
     numbers = {None: 0}
 
-    def column(name: str) -> "array[int]":
+    def column(name: str) -> array[int]:
         """Intern one field, and validate the values that this adds to the table."""
         first_new = len(values)
         cells = intern_values([*map(fields[name].__getitem__, call_order)], values, numbers)

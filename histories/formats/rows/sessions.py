@@ -45,7 +45,7 @@ def with_whole_sessions(history: History, names: Mapping[str, str]) -> History:
     return history.with_warnings(warnings).with_source(process_splits=remaining)
 
 
-def _reassigned(process: "array[int]", clients: Mapping[int, int | str], read_rows: list[int]) -> "array[int]":
+def _reassigned(process: array[int], clients: Mapping[int, int | str], read_rows: list[int]) -> array[int]:
     """Return a process column in which each read has swapped numbers with the rest of its client's session."""
     # Native column functions take 32-bit numbers, but processes have 64 bits.
     halves = array("i", process.tobytes())
@@ -62,7 +62,7 @@ def _reassigned(process: "array[int]", clients: Mapping[int, int | str], read_ro
     return new_process
 
 
-def _take_64_bit(numbers: list[int], indices: "array[int]") -> "array[int]":
+def _take_64_bit(numbers: list[int], indices: array[int]) -> array[int]:
     """Return `numbers[i]` for each index, as a 64-bit column."""
     halves = array("i", array("q", numbers).tobytes())
     result = array("i", [0]) * (2 * len(indices))
@@ -72,7 +72,7 @@ def _take_64_bit(numbers: list[int], indices: "array[int]") -> "array[int]":
 
 
 def _successors(
-    process: "array[int]", begins: Mapping[int, int], clients: Mapping[int, int | str], rows: list[int]
+    process: array[int], begins: Mapping[int, int], clients: Mapping[int, int | str], rows: list[int]
 ) -> dict[int, int]:
     """Map each row to the next process that its client starts, if any. `begins` has each process's first row."""
     processes_by_client = defaultdict[int | str, deque[int]](deque)

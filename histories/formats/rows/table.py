@@ -6,7 +6,7 @@ holds only a sample of a large file (`sampled/excerpt.py`).
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from itertools import chain
-from typing import Any, Final, TypeVar, cast
+from typing import Any, Final, cast
 
 from splitbrain.errors import HistoryError
 
@@ -16,7 +16,6 @@ from ..parsers.forms import value_of
 from ..parsers.lines import Source
 from ..vocabulary import is_blank
 
-T = TypeVar("T")
 _MAX_NESTED_FIELDS: Final = 60
 _MAX_NESTING_DEPTH: Final = 6
 """A map with more keys than this, or nested more deeply, is a value and is not split into columns."""
@@ -96,7 +95,7 @@ class Table:
             self.types[field].add(str)
         self._cache.clear()
 
-    def cached(self, key: object, compute: Callable[[], T]) -> T:
+    def cached[T](self, key: object, compute: Callable[[], T]) -> T:
         """Cache `compute()` by key, because both inference and mapping need the result."""
         if repr(key) not in self._cache:
             self._cache[repr(key)] = compute()

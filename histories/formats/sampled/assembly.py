@@ -109,7 +109,7 @@ def assembled(mapping: FieldMapping, excerpt: Excerpt, timeline: Timeline, selec
     return history.with_labels(replace(labels, clients=_client_labels(client_names, array("q", new_process_pairs))))
 
 
-def _end_times(timeline: Timeline, outcomes: "array[int]") -> "array[int]":
+def _end_times(timeline: Timeline, outcomes: array[int]) -> array[int]:
     """Without a recorded end, a failure ends at once, and a success at the end of the history."""
     # A missing end is NO_TIME, which is less than any start.
     endless = rows_with(compare_columns(timeline.completed, timeline.invoked), {LESS})
@@ -121,19 +121,19 @@ def _end_times(timeline: Timeline, outcomes: "array[int]") -> "array[int]":
     return completed
 
 
-def _line_order(scan: Scan, timeline: Timeline) -> "tuple[array[int], array[int]]":
+def _line_order(scan: Scan, timeline: Timeline) -> tuple[array[int], array[int]]:
     """Return the record numbers of the invocations and the completions, for use instead of their times."""
     rows = positions(len(scan))
     return timeline.at_invocation(rows), timeline.at_completion(rows, NO_TIME)
 
 
-def _keeps_process(mapping: FieldMapping, functions: Sequence[str], outcomes: Sequence[str]) -> "array[int]":
+def _keeps_process(mapping: FieldMapping, functions: Sequence[str], outcomes: Sequence[str]) -> array[int]:
     """Return whether the client keeps its process after each shape. A lock's holder is identified by its process."""
     are_locks = [is_lock_operation(f) and not mapping.is_for_own_model for f in functions]
     return array("B", [is_lock or outcome != "info" for is_lock, outcome in zip(are_locks, outcomes, strict=True)])
 
 
-def clients_of(scan: Scan, timeline: Timeline, fields: Sequence[str]) -> "tuple[array[int], dict[int, str]]":
+def clients_of(scan: Scan, timeline: Timeline, fields: Sequence[str]) -> tuple[array[int], dict[int, str]]:
     """The client number of each operation, and the names of the clients that have no number in the file."""
     require(fields, "operations without clients")
     columns = [timeline.at_invocation(scan.column(field)) for field in fields]
@@ -148,7 +148,7 @@ def clients_of(scan: Scan, timeline: Timeline, fields: Sequence[str]) -> "tuple[
     return column, {number: name for name, number in numbers.items()}
 
 
-def _client_labels(names: dict[int, str], new_process_pairs: "array[int]") -> tuple[tuple[int, int | str], ...]:
+def _client_labels(names: dict[int, str], new_process_pairs: array[int]) -> tuple[tuple[int, int | str], ...]:
     """Return (process, client) pairs for reports. `new_process_pairs` is flat: process, client number, process, ..."""
     fresh = zip(new_process_pairs[::2], new_process_pairs[1::2], strict=True)
     return (*names.items(), *((process, names.get(client, client)) for process, client in fresh))

@@ -129,5 +129,5 @@ def _is_success(meaning: str, token: object) -> bool:
     return is_blank(token) if meaning == "error" else known_meaning(token) == "ok"
 
 
-def _numbers(scan: Scan, cells: "array[int]") -> list[float]:
+def _numbers(scan: Scan, cells: array[int]) -> list[float]:
     return [value for value in scan.values(cells) if type(value) in (int, float) and not is_special(value)]

@@ -43,7 +43,7 @@ class Excerpt(Table):
         leaves = {field for field, types in self.types.items() if types != {dict}}
         return leaves <= self.scan.cells.keys() and not any(dict in self.types[field] for field in leaves)
 
-    def with_rows(self, rows: Sequence[int]) -> "Excerpt":
+    def with_rows(self, rows: Sequence[int]) -> Excerpt:
         """An excerpt of other rows, with the warnings so far."""
         if rows == self.rows:
             return self

@@ -106,7 +106,7 @@ class _Intervals:
         scatter(invoked, ended[::-1], negated(_delayed_ends(sessions, calls, ends, rounding.slack_ns)))
         return replace(timeline, invoked=invoked)
 
-    def event_order(self, timeline: Timeline) -> "list[array[int]]":
+    def event_order(self, timeline: Timeline) -> list[array[int]]:
         """Mirrors `_order`: number the groups of adjacent calls or returns, and return the group of each event."""
         size = len(timeline.invoked)
         zeros = array("B", [0]) * size  # The outcome is `ok`, so that every end is an event. Processes do not matter.
@@ -124,20 +124,20 @@ class _Intervals:
 
         is_return = array("B", [False]) * (size + len(returns))  # by position in the event order
         scatter(is_return, returns, True)
-        groups = array("i", accumulate(map(ne, is_return, is_return[1:]), initial=0))
+        groups = array("i", accumulate(map(ne, is_return, is_return[1:], strict=False), initial=0))
         return [take_rows(groups, take_rows(calls, call_rank)), take_rows(groups, returns)]
 
     @cached_property
-    def _ended(self) -> "array[int]":
+    def _ended(self) -> array[int]:
         """The operations that have an end. NO_TIME precedes any start."""
         return _rows_where(self._timeline.completed, {EQUAL, GREATER}, self._timeline.invoked)
 
     @cached_property
-    def _clients(self) -> "array[int]":
+    def _clients(self) -> array[int]:
         return clients_of(self._scan, self._timeline, self._mapping.fields.get("client", ()))[0]
 
     @cached_property
-    def _sessions(self) -> "_Sessions":
+    def _sessions(self) -> _Sessions:
         halves = array("i", self._clients.tobytes())  # `group_equal_rows` takes 32-bit numbers.
         return _Sessions(group_equal_rows(halves[::2], halves[1::2])[0], self._timeline.invoked)
 
@@ -155,7 +155,7 @@ class _Intervals:
 class _Sessions:
     """Each client's operations in the order of their calls. The operation `later[n]` directly follows `earlier[n]`."""
 
-    def __init__(self, clients: "array[int]", calls: "array[int]") -> None:
+    def __init__(self, clients: array[int], calls: array[int]) -> None:
         """`clients` numbers the client of each operation, from 0."""
         self.clients = clients
         by_call = rows_by_time(calls)
@@ -167,7 +167,7 @@ class _Sessions:
         self.later = take_rows(indices[1:], pairs)
 
 
-def _delayed_ends(sessions: _Sessions, calls: "array[int]", ends: "array[int]", slack: int) -> "array[int]":
+def _delayed_ends(sessions: _Sessions, calls: array[int], ends: array[int], slack: int) -> array[int]:
     """Delay each end by `slack` ns. If rounding explains all of a client's overlaps, cap its ends at its next calls."""
     new_ends = _shifted(ends, slack)
     scatter(new_ends, _rows_where(ends, {LESS}, calls), NO_TIME)
@@ -190,10 +190,10 @@ def _delayed_ends(sessions: _Sessions, calls: "array[int]", ends: "array[int]", 
     return new_ends
 
 
-def _rows_where(left: "array[int]", results: Set[int], right: "array[int]") -> "array[int]":
+def _rows_where(left: array[int], results: Set[int], right: array[int]) -> array[int]:
     """Return the rows in which comparing two columns has one of these results, such as LESS."""
     return rows_with(compare_columns(left, right), results)
 
 
-def _shifted(times: "array[int]", offset: int) -> "array[int]":
+def _shifted(times: array[int], offset: int) -> array[int]:
     return time_differences(times, array("q", [-offset]) * len(times))

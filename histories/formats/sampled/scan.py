@@ -108,7 +108,7 @@ class Scan:
         scatter(self._step_counts, cells, counts)
         scatter(self.types, filter_rows(cells, self._step_counts, distinct(counts) - {0}), CellType.STEPS)
 
-    def _locations(self, cells: "array[int]") -> "tuple[array[int], array[int]]":
+    def _locations(self, cells: array[int]) -> tuple[array[int], array[int]]:
         """Return the offsets and the lengths of these cells' texts."""
         spans = array("q", self._spans)
         return take_rows(spans[::2], cells), take_rows(spans[1::2], cells)
@@ -128,7 +128,7 @@ class Scan:
             return Records(path, b"[%s]" % b",".join(record.rstrip(b", \t\r\n") for record in records))
         return Records(path, header + b"".join(records))
 
-    def column(self, field: str) -> "array[int]":
+    def column(self, field: str) -> array[int]:
         """The cells of a field that holds neither timestamps nor objects."""
         require(field in self.cells and field not in self.times, "a derived field, or a timestamp with another use")
         require(not self.nested_fields(field), "an object as a name or an id")
@@ -138,7 +138,7 @@ class Scan:
         """The fields that are nested in this one."""
         return [name for name in self.cells if name.startswith(f"{field}.")]
 
-    def values(self, cells: "array[int]") -> list[Any]:
+    def values(self, cells: array[int]) -> list[Any]:
         """Decode these cells. Raises one of `NOT_PLAIN` for a malformed one."""
         # Irregular cells are decoded only once, because they are slow, and `categories` needs them all.
         irregular = rows_with(take_rows(self.types, cells), {CellType.IRREGULAR})
@@ -149,7 +149,7 @@ class Scan:
             values[index] = self._irregular_values[cells[index]]
         return values
 
-    def value_table(self, cells: "array[int]", more: list[Any]) -> Sequence[Any]:
+    def value_table(self, cells: array[int], more: list[Any]) -> Sequence[Any]:
         """Return the `values` of these cells, followed by `more`. Step lists are decoded only when they are used."""
         if CellType.STEPS not in self.types.tobytes():
             values = self.values(cells)
@@ -169,7 +169,7 @@ class Scan:
             values |= {cell: self._edn_value(cell) for cell, value in values.items() if value is None and cell > NULL}
         return values
 
-    def _decoded_natively(self, cells: "array[int]") -> list[Any]:
+    def _decoded_natively(self, cells: array[int]) -> list[Any]:
         """Irregular CSV cells stay unparsed strings, and EDN forms that JSON cannot express become None."""
         is_json = not self.delimiter
         return decoded_values(_reader.cells_as_json(self.data, self._spans, self.types, cells, is_json, self.is_edn))
@@ -180,7 +180,7 @@ class Scan:
         require(len(forms) == 1, "a malformed form")
         return to_value(value_of(forms[0]))
 
-    def merge_equal_values(self, column: "array[int]") -> "array[int]":
+    def merge_equal_values(self, column: array[int]) -> array[int]:
         """Return the column with one cell number for equal values, such as `1` and `1.0`, and with ABSENT for null."""
         cell_types = take_rows(self.types, column)
         if not rows_with(cell_types, {CellType.IRREGULAR, CellType.DECIMAL, CellType.STEPS}):
@@ -189,18 +189,20 @@ class Scan:
         row_groups, first_rows = group_equal_rows(column)
         distinct_cells = take_rows(column, first_rows)
         first_cell_by_value: dict[Hashable, int] = {None: ABSENT}
-        merged_cells = array("i", map(first_cell_by_value.setdefault, self.values(distinct_cells), distinct_cells))
+        merged_cells = array(
+            "i", map(first_cell_by_value.setdefault, self.values(distinct_cells), distinct_cells, strict=False)
+        )
         return take_rows(merged_cells, row_groups)
 
     @cached_property
-    def categories(self) -> "array[int]":
+    def categories(self) -> array[int]:
         """A category number for each cell number.
 
         The field mapping treats the cells of one category alike, except as names or statuses. For example, 7 and 8
         share a category, but 0 has its own, because it may mean false. A regular scalar's category is its `CellType`.
         """
         irregular_cells = rows_with(self.types, {CellType.IRREGULAR})
-        keys = map(_category, irregular_cells, self._irregular_values.values())
+        keys = map(_category, irregular_cells, self._irregular_values.values(), strict=False)
         number_by_key: dict[object, int] = {int: CellType.INTEGER, float: CellType.DECIMAL, str: CellType.STRING}
         # New categories are numbered from 4, after these three.
         irregular_categories = [number_by_key.setdefault(key, len(number_by_key) + 1) for key in keys]
@@ -226,7 +228,7 @@ def may_hold_record(value: object) -> bool:
     return type(value) is str and ("{" in value or "=" in value)
 
 
-def row_numbers(count: int) -> "array[int]":
+def row_numbers(count: int) -> array[int]:
     """Return `array("i", range(count))`, without creating a Python integer for each element."""
     return rows_with(array("B", [0]) * count, {0})
 

@@ -85,7 +85,7 @@ class Selection:
         _, first_of_each_value = group_equal_rows(*(take_rows(column, indices) for column in columns))
         self.indices.update(take_rows(indices, first_of_each_value))
 
-    def _record_shapes(self) -> "tuple[array[int], array[int]]":
+    def _record_shapes(self) -> tuple[array[int], array[int]]:
         """Group the records by shape. Literal fields are compared by value, and others by category, such as integer."""
         scan = self._scan
         compared_by_cell = self.literal_fields | scan.times.keys()  # A time's cell holds only its type.

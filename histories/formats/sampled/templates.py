@@ -77,11 +77,11 @@ def templates_of(
 
 def fill_templates(
     templates: Mapping[str, Sequence[Any]],
-    shapes: "array[int]",
+    shapes: array[int],
     scan: Scan,
-    invocations: "array[int]",
-    completions: "array[int]",
-) -> "tuple[dict[str, array[int]], Sequence[Value]]":
+    invocations: array[int],
+    completions: array[int],
+) -> tuple[dict[str, array[int]], Sequence[Value]]:
     """Return the `VALUE_COLUMNS` of the operations with these shapes and rows, and the value table that they index."""
     filler = _Filler(scan, shapes, invocations, completions)
     filled = [name for name in VALUE_COLUMNS if any(template is not None for template in templates[name])]
@@ -103,7 +103,7 @@ def fill_templates(
 class _Filler:
     """Fills templates with cell numbers. Constants and tuples get new numbers, after the scan's numbers."""
 
-    def __init__(self, scan: Scan, shapes: "array[int]", invocations: "array[int]", completions: "array[int]") -> None:
+    def __init__(self, scan: Scan, shapes: array[int], invocations: array[int], completions: array[int]) -> None:
         self._scan = scan
         self._invocations = invocations
         self._completions = completions
@@ -111,7 +111,7 @@ class _Filler:
         self.values: list[Value] = [None] * len(scan.types)
         self._numbers: dict[Any, int] = {None: ABSENT}
 
-    def column(self, templates: Sequence[Any]) -> "array[int]":
+    def column(self, templates: Sequence[Any]) -> array[int]:
         """Return each operation's cell number, given one template per shape."""
         if isinstance(templates[0], _Placeholder) and len({*map(repr, templates)}) == 1:
             return take_rows(*self._source(templates[0]))
@@ -126,7 +126,7 @@ class _Filler:
             scatter(column, indices, self._cells(templates[min(shapes)], indices))
         return column
 
-    def _cells(self, template: Any, indices: "array[int]") -> "array[int]":
+    def _cells(self, template: Any, indices: array[int]) -> array[int]:
         """Fill the template for these operations, and return cell numbers. Each distinct tuple is built once."""
         if isinstance(template, _Placeholder):
             cells, rows = self._source(template)
@@ -137,13 +137,13 @@ class _Filler:
         tuples = [*self._instances(template, take_rows(indices, first))]
         return take_rows(intern_values(tuples, self.values, self._numbers), combination)
 
-    def _source(self, placeholder: _Placeholder) -> "tuple[array[int], array[int]]":
+    def _source(self, placeholder: _Placeholder) -> tuple[array[int], array[int]]:
         """Return the cells of the placeholder's field, and each operation's row in them."""
         require(placeholder in self._scan.cells.keys() - self._scan.times.keys(), "a timestamp with another use")
         is_completion = isinstance(placeholder, _CompletionPlaceholder)
         return self._scan.cells[placeholder], self._completions if is_completion else self._invocations
 
-    def _instances(self, template: Any, indices: "array[int]") -> Iterable[Any]:
+    def _instances(self, template: Any, indices: array[int]) -> Iterable[Any]:
         """Like `_cells`, but return decoded values."""
         if isinstance(template, _Placeholder):
             return self._scan.values(self._cells(template, indices))

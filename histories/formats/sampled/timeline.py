@@ -45,20 +45,20 @@ from .scan import ABSENT, NULL, NeedsGeneralReaderError, Scan, TimeType, require
 class Timeline(Struct, frozen=True):
     """Columns with an entry for each operation."""
 
-    invocations: "array[int]"
-    completions: "array[int]"
+    invocations: array[int]
+    completions: array[int]
     """The rows of the operation's records. Without a separate completion, both are the same."""
-    invoked: "array[int]"
-    completed: "array[int]"
-    incomplete: "array[int]"
+    invoked: array[int]
+    completed: array[int]
+    incomplete: array[int]
     """The indices of the operations whose invocation event has no completion."""
-    other_rows: "array[int]"
+    other_rows: array[int]
     """The records that are not operations, such as faults."""
     unsorted_rows: Sequence[int] = ()
     """Two events whose lines are not in time order, if there are any."""
 
     @property
-    def row_columns(self) -> "tuple[array[int], ...]":
+    def row_columns(self) -> tuple[array[int], ...]:
         """The invocations, and the completions if they are separate records."""
         return (self.invocations,) if self.completions is self.invocations else (self.invocations, self.completions)
 
@@ -67,11 +67,11 @@ class Timeline(Struct, frozen=True):
         """Whether the operations are exactly the file's records."""
         return self.completions is self.invocations and not self.other_rows
 
-    def at_invocation(self, column: "array[int]") -> "array[int]":
+    def at_invocation(self, column: array[int]) -> array[int]:
         """Convert a column of records to a column of operations. It may be the same array, so do not modify it."""
         return column if self.are_all_records else take_rows(column, self.invocations)
 
-    def at_completion(self, column: "array[int]", missing: int = ABSENT) -> "array[int]":
+    def at_completion(self, column: array[int], missing: int = ABSENT) -> array[int]:
         if self.are_all_records:
             return column
         cells = take_rows(column, self.completions)
@@ -97,22 +97,22 @@ def timeline_of(scan: Scan, mapping: FieldMapping, format: str) -> Timeline:
     return timeline
 
 
-def positions(count: int) -> "array[int]":
+def positions(count: int) -> array[int]:
     """Return synthetic timestamps that represent line order."""
     return array("q", range(count))
 
 
-def negated(times: "array[int]") -> "array[int]":
+def negated(times: array[int]) -> array[int]:
     """Return `-time` for each of the times, none of which may be missing."""
     return time_differences(array("q", [0]) * len(times), times)
 
 
-def require_moderate_times(*columns: "array[int]") -> None:
+def require_moderate_times(*columns: array[int]) -> None:
     """Require times of at most 2**62 ns (the year 2116) in either direction, so that a sum of two cannot overflow."""
     require(all(abs(time) < 2**62 for column in columns for time in time_range(column)), "a missing or a huge time")
 
 
-def _without_faults(scan: Scan, mapping: FieldMapping, names: "array[int]", has_name: "array[int]") -> "array[int]":
+def _without_faults(scan: Scan, mapping: FieldMapping, names: array[int], has_name: array[int]) -> array[int]:
     """For each record, whether it is an operation. This mirrors `fault_records.fault_rows`."""
     is_operation = has_name[:]
     for field in client_field(mapping, scan.cells):
@@ -121,12 +121,12 @@ def _without_faults(scan: Scan, mapping: FieldMapping, names: "array[int]", has_
     return is_operation
 
 
-def _operation_timeline(scan: Scan, mapping: FieldMapping, is_operation: "array[int]") -> Timeline:
+def _operation_timeline(scan: Scan, mapping: FieldMapping, is_operation: array[int]) -> Timeline:
     fields = {meaning: mapping.fields[meaning] for meaning in TIMES if mapping.fields.get(meaning)}
     require([*map(len, fields.values())] == [1, 1], "not exactly two fields for the start, the end and the duration")
     rows, other_rows = rows_with(is_operation, {True}), rows_with(is_operation, {False})
 
-    def of_operations(columns: "Mapping[str, array[int]]", meaning: str) -> "array[int]":
+    def of_operations(columns: Mapping[str, array[int]], meaning: str) -> array[int]:
         column = columns[fields[meaning][0]]
         return take_rows(column, rows) if other_rows else column
 
@@ -143,8 +143,8 @@ def _operation_timeline(scan: Scan, mapping: FieldMapping, is_operation: "array[
 
 
 def _intervals_from_durations(
-    times: "Mapping[str, array[int]]", duration_types: "array[int]"
-) -> "tuple[array[int], array[int]]":
+    times: Mapping[str, array[int]], duration_types: array[int]
+) -> tuple[array[int], array[int]]:
     """Return the starts and the ends. `times` has the durations, and either the calls or the returns."""
     endless = rows_with(duration_types, {TimeType.MISSING, TimeType.NEVER})
     durations = times["duration"][:]
@@ -161,7 +161,7 @@ def _intervals_from_durations(
 
 
 def _event_timeline(
-    scan: Scan, mapping: FieldMapping, format: str, names: "array[int]", has_name: "array[int]"
+    scan: Scan, mapping: FieldMapping, format: str, names: array[int], has_name: array[int]
 ) -> Timeline:
     fields = mapping.fields
     types = _first_filled(scan, fields["type"])
@@ -206,7 +206,7 @@ def _event_timeline(
     return timeline
 
 
-def _event_flags(scan: Scan, mapping: FieldMapping, types: "array[int]", has_name: "array[int]") -> "array[int]":
+def _event_flags(scan: Scan, mapping: FieldMapping, types: array[int], has_name: array[int]) -> array[int]:
     """For each record, whether it belongs to an operation."""
     require(mapping.fields.get("client"), "events without clients")
     is_event = _flags(scan, types, lambda value: value not in (None, CONNECT_ERROR))
@@ -216,7 +216,7 @@ def _event_flags(scan: Scan, mapping: FieldMapping, types: "array[int]", has_nam
     return is_event
 
 
-def _event_times(scan: Scan, fields: Sequence[str], rows: "array[int]") -> "array[int]":
+def _event_times(scan: Scan, fields: Sequence[str], rows: array[int]) -> array[int]:
     """Return each event's time from the first field that has one."""
     if not fields:
         return positions(len(rows))
@@ -231,15 +231,15 @@ def _event_times(scan: Scan, fields: Sequence[str], rows: "array[int]") -> "arra
     return times
 
 
-def _are_nearly_sorted(times: "array[int]") -> bool:
+def _are_nearly_sorted(times: array[int]) -> bool:
     """Whether the times go back only as far as Jepsen's racing threads explain, so that line order applies."""
     if GREATER not in compare_columns(times[:-1], times[1:]):
         return True
-    longest_delay: int = max(map(sub, accumulate(times, max), times))
+    longest_delay: int = max(map(sub, accumulate(times, max), times, strict=False))
     return longest_delay <= (max(times) - min(times)) // JEPSEN_SLACK_DIVISOR
 
 
-def _indices(scan: Scan, fields: Sequence[str], rows: "array[int]") -> "array[int]":
+def _indices(scan: Scan, fields: Sequence[str], rows: array[int]) -> array[int]:
     """Return the events' recorded sequence numbers, which the scan stores like times. They must increase."""
     indices = take_rows(scan.times[fields[0]], rows)
     are_integers = distinct(take_rows(scan.cells[fields[0]], rows)) <= {TimeType.ZERO, TimeType.INTEGER}
@@ -248,21 +248,21 @@ def _indices(scan: Scan, fields: Sequence[str], rows: "array[int]") -> "array[in
     return indices
 
 
-def _owners(scan: Scan, fields: Sequence[str], rows: "array[int]") -> "array[int]":
+def _owners(scan: Scan, fields: Sequence[str], rows: array[int]) -> array[int]:
     """Number the request ids or clients, by which completions are matched to invocations."""
     columns = [scan.merge_equal_values(take_rows(scan.column(field), rows)) for field in fields]
     require(not any(rows_with(column, {ABSENT}) for column in columns), "an event without a client or an id")
     return columns[0] if len(columns) == 1 else group_equal_rows(*columns)[0]
 
 
-def _require_matching_completions(timeline: Timeline, column: "array[int]") -> None:
+def _require_matching_completions(timeline: Timeline, column: array[int]) -> None:
     """A completion may omit a cell of its invocation, but not contradict it."""
     repeated = timeline.at_completion(column)
     differing = rows_with(compare_columns(timeline.at_invocation(column), repeated), {LESS, GREATER})
     require(distinct(take_rows(repeated, differing)) <= {ABSENT, NULL}, "a completion of another operation")
 
 
-def _first_filled(scan: Scan, fields: Sequence[str]) -> "array[int]":
+def _first_filled(scan: Scan, fields: Sequence[str]) -> array[int]:
     """Return each record's cell from the first of these fields that is neither missing nor null."""
     column = scan.column(fields[0])
     for field in fields[1:]:
@@ -271,7 +271,7 @@ def _first_filled(scan: Scan, fields: Sequence[str]) -> "array[int]":
     return column
 
 
-def _flags(scan: Scan, column: "array[int]", test: Callable[[Any], bool]) -> "array[int]":
+def _flags(scan: Scan, column: array[int], test: Callable[[Any], bool]) -> array[int]:
     """The result of the test for each row. Each distinct value is tested once."""
     cells = array("i", distinct(column))
     flags = array("B", [0]) * len(scan.types)

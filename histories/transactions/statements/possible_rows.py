@@ -60,7 +60,7 @@ class PossibleRows:
         tests = [*map(execution.test, self.table.key)]
         if listed is not None:
             return (key for key in listed if key in inserted)
-        return (key for key in inserted if False not in map(holds, tests, key))
+        return (key for key in inserted if False not in map(holds, tests, key, strict=False))
 
     def was_written(self, column: str, value: Value, by_other_than: Statement) -> bool:
         """Whether another statement may have written the value to some row."""

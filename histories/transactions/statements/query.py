@@ -6,7 +6,7 @@ therefore share one query.
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from msgspec import Struct
 
@@ -30,7 +30,7 @@ class Formula(Struct, frozen=True):
     operand: int | None = None
     is_second: bool = False
 
-    def linear_function(self, constants: list[Value]) -> "LinearFunction | None":
+    def linear_function(self, constants: list[Value]) -> LinearFunction | None:
         """Return the formula as a linear function, or None if its constant is not a number."""
         operand: Any = 0 if self.operand is None else constants[self.operand]
         if type(operand) not in (int, float):
@@ -77,7 +77,7 @@ class Opaque(Struct, frozen=True):
 
 DEFAULT: Final = Opaque("default")
 
-Term: TypeAlias = int | Formula | Opaque
+type Term = int | Formula | Opaque
 """The expression that a statement writes to a column. An integer is the index of a constant."""
 
 

@@ -137,7 +137,7 @@ class Reads:
                 continue
             may_fail = [name for name in tests if possible_results[name] != {True}]
             # Steps cannot express that one of several cells failed its test.
-            if len(may_fail) > 1 or None in map(holds, key_tests, key):
+            if len(may_fail) > 1 or None in map(holds, key_tests, key, strict=False):
                 yield _uncheckable_scan(
                     all_of(*(f"({execution.test(name, name)})" for name in execution.query.where.tests))
                 )

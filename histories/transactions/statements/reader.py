@@ -27,6 +27,7 @@ from .operations import operations_of
 from .other_fields import account_for_others
 from .sessions import Transaction, transactions_of
 from .statement import AUTOCOMMIT_OFF, AUTOCOMMIT_ON, BEGIN, COMMIT, ENDS, STEPS, Statement
+lazy from . import sql_steps
 
 _NO_ENDS: Final = "the file has no commits, so each transaction counts as committed at its last statement"
 _NO_BOUNDARIES: Final = "the file has no `begin` and no `commit`, so each statement counts as a transaction"
@@ -143,8 +144,6 @@ def _add_steps(statements: list[Statement], log: Log, builder: MappingBuilder) -
     if not fields.is_sql(log, builder):
         named_steps.add_steps(statements, builder, log.path)
         return ""
-    from . import sql_steps  # its parser is slow to load
-
     return sql_steps.add_steps(statements, builder, log.path)
 
 

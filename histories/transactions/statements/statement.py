@@ -61,7 +61,7 @@ class ErrorLocation:
     def __init__(self, path: str) -> None:
         self.path = path
 
-    def __enter__(self) -> "ErrorLocation":
+    def __enter__(self) -> ErrorLocation:
         return self
 
     def __exit__(self, kind: object, error: object, traceback: object) -> None:

@@ -7,14 +7,14 @@ A *register* is a key as the checker sees it: one value that transactions read a
 """
 
 from collections.abc import Mapping
-from typing import Final, TypeAlias
+from typing import Final
 
 from msgspec import Struct
 
 from ...operation import Value
 
-Key: TypeAlias = tuple[Value, ...]
-Row: TypeAlias = dict[str, Value]
+type Key = tuple[Value, ...]
+type Row = dict[str, Value]
 """Some cells of a row, by the names of their columns."""
 
 PRESENT: Final = True

@@ -6,7 +6,7 @@ omitted, because a crash description, an error or a warning can quote a log, a p
 
 import dataclasses
 from pathlib import PurePath
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -22,8 +22,6 @@ from ...model.origin import CRASH, Origin
 from ...model.record import Crash, Finding, Liveness, RunRecord
 from ...model.server_record import ServerRecord
 from ...trace.table_rows import main_events
-
-S = TypeVar("S", bound=Struct)
 
 REDACTED: Final = "(redacted)"
 SHARED_FIELDS: Final[dict[type, str]] = {
@@ -72,7 +70,7 @@ def without_solution(run: CheckedRun) -> CheckedRun:
     return CheckedRun(replace(run.record, crashes=crashes), run.history, run.verdicts, servers, trace)
 
 
-def _shared(original: S, **redacted_fields: Any) -> S:
+def _shared[S: Struct](original: S, **redacted_fields: Any) -> S:
     """Copy the `SHARED_FIELDS` of a record. Its other fields get `redacted_fields`, or else their defaults."""
     fields = {name: getattr(original, name) for name in SHARED_FIELDS[type(original)].split()}
     return type(original)(**fields, **redacted_fields)

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
-from typing import TYPE_CHECKING, Final, Literal
+from typing import Final, Literal
 
 from markupsafe import Markup
 
@@ -29,10 +29,7 @@ from ..timeline import Axis, timeline
 from .data import RunData, run_data
 from .fault_rows import FaultRow, fault_rows
 from .packing import packed
-
-if TYPE_CHECKING:
-    from ...counterexample.explain import Explanation
-
+lazy from ...counterexample.explain import Explanation, explanations
 
 MAX_COUNTEREXAMPLES: Final = 50
 """The maximum number of counterexamples shown per checker."""
@@ -110,12 +107,10 @@ class RunView:
         return next(matching, None)
 
     @cached_property
-    def explanations(self) -> list["Explanation"]:
+    def explanations(self) -> list[Explanation]:
         """The formatted counterexamples, starting with the one in the headline."""
         if not any(verdict.evidence for verdict in self.run.verdicts):
             return []
-        from ...counterexample.explain import explanations  # Valid runs do not need this import.
-
         explained: list[Explanation] = []
         for verdict in sorted(self.run.verdicts, key=lambda verdict: self.counterexample not in verdict.evidence):
             ordered = sorted(verdict.evidence, key=lambda proof: proof is not self.counterexample)

@@ -33,6 +33,7 @@ from .observed import ExternalTimeline
 from .refs import Ref
 from .rejections import rejection_note
 from .undone_changes import UndoneChange
+lazy from .code.annotation import with_code
 
 
 @dataclass(frozen=True)
@@ -110,8 +111,6 @@ class TraceBuilder:
         )
         if observed.attribution is None:
             return trace
-        from .code.annotation import with_code  # Only a failure has recorded source lines.
-
         return with_code(trace, observed.timeline, observed.attribution)
 
     def excerpt(self) -> Iterator[Entry]:

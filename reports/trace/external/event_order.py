@@ -86,7 +86,7 @@ class EventOrder:
         return rows_with(self._positions, {*rows_on(self._history, [key])}).tolist()
 
 
-def _operation_events(columns: Columns) -> "Iterator[tuple[int, array[int], array[int]]]":
+def _operation_events(columns: Columns) -> Iterator[tuple[int, array[int], array[int]]]:
     """Yield each rank of operation events, with the rows that have such an event and the column of its times."""
     to_invocation = compare_columns(columns.completed, columns.invoked)
     completed_rows = rows_with(completion_flags(columns), {GREATER})

@@ -1,7 +1,7 @@
 """References to recorded events. A run may have millions, so events are selected first and formatted afterwards."""
 
 from collections.abc import Hashable, Iterator
-from typing import Literal, NamedTuple, TypeAlias
+from typing import Literal, NamedTuple
 
 from splitbrain.histories.operation import Operation
 
@@ -41,7 +41,7 @@ class Ref(NamedTuple):
     subject: Hashable
 
 
-Selected: TypeAlias = Iterator[tuple[Ref, KeyEventReason]]
+type Selected = Iterator[tuple[Ref, KeyEventReason]]
 """The result of a selection rule."""
 
 

@@ -3,11 +3,11 @@
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import Literal, Protocol, TypeAlias
+from typing import Literal, Protocol
 
-Cell: TypeAlias = str | None
+type Cell = str | None
 """A value as text. None is NULL."""
-Row: TypeAlias = tuple[Cell, ...]
+type Row = tuple[Cell, ...]
 
 
 class UndecodableError(ValueError):

@@ -9,15 +9,14 @@ import re
 from collections import deque
 from collections.abc import Generator, Iterator, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Final, TypeAlias, TypeVar
+from typing import Final
 
 from .cursor import Cursor
 from .messages import Reply, Request, Row, UndecodableError, handshake, text_of
 from .mysql_values import Column, binary_row, column, length, nulls, parameter_types, text_row
 from .statements import statement
 
-T = TypeVar("T")
-_Reader: TypeAlias = Generator[None, bytes, T]
+type _Reader[T] = Generator[None, bytes, T]
 """A coroutine that receives the packets of one response, and returns the decoded result."""
 
 # Capability flags. MariaDB's extensions begin at bit 32.

@@ -4,14 +4,13 @@ import json
 import re
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from ..transfer import Transfer
 from . import gob
 from .decoder import Budget, Decoded, Decoder
-
-if TYPE_CHECKING:
-    from .protobuf import Schemas
+lazy from .grpc import Grpc
+lazy from .protobuf import Schemas
 
 _HTTP2: Final = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 _PREFACE: Final = re.compile(re.escape(_HTTP2) + rb"|CONNECT \S+ HTTP/1.0\n\n|HTTP/1.0 200 Connected to Go RPC\n\n")
@@ -63,15 +62,13 @@ class RpcStreams:
             return [gob.NetRpc(self._budget), gob.NetRpc(self._budget)]
         if not opening.startswith(_HTTP2) or self.needs_grpc_extra:
             return []
+        methods: dict[int, str] = {}
         try:
-            from .grpc import Grpc
-            from .protobuf import Schemas
+            self._schemas = self._schemas or Schemas(self._files, self._budget)
+            return [Grpc(self._schemas, self._budget, methods, is_response=each) for each in (False, True)]
         except ImportError:
             self.needs_grpc_extra = True
             return []
-        self._schemas = self._schemas or Schemas(self._files, self._budget)
-        methods: dict[int, str] = {}
-        return [Grpc(self._schemas, self._budget, methods, is_response=is_response) for is_response in (False, True)]
 
     def _body(self, fields: dict[str, Any]) -> dict[str, Any]:
         """If the whole body is one encoded struct, as in the labrpc kit, its fields become the message's fields."""

@@ -3,7 +3,6 @@
 import time
 from collections.abc import Iterable, Sequence
 from contextlib import ExitStack, closing
-from types import MappingProxyType
 from typing import Any
 
 from ...database import Adapter, Connection, Program, Refused, Site
@@ -40,7 +39,7 @@ class Etcd(Adapter):
 
     ports = (CLIENT_PORT, PEER_PORT)
     admin = {"defragment": defragment, "move_leader": move_leader}
-    programs = MappingProxyType(
+    programs = frozendict(
         {
             "etcd": Program(
                 install="install etcd (Debian: etcd-server; conda-forge: etcd)",

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from tempfile import NamedTemporaryFile
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from pymongo import MongoClient
 from pymongo.collection import Collection
@@ -13,8 +13,8 @@ from pymongo.errors import PyMongoError
 from ...database import Site
 from ..drivers import DRIVER_TIMEOUT_FRACTION
 
-Document: TypeAlias = dict[str, Any]
-Link: TypeAlias = MongoClient[Document]
+type Document = dict[str, Any]
+type Link = MongoClient[Document]
 PORT: Final = 27017
 NAME: Final = "splitbrain"
 """The name of the replica set, database and collection, except on an existing cluster with different names."""

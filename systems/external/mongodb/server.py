@@ -2,7 +2,6 @@
 
 from collections.abc import Sequence
 from functools import cache
-from types import MappingProxyType
 from typing import Final
 
 from pymongo import MongoClient
@@ -29,7 +28,7 @@ class MongoDB(Adapter):
     failover = 10 * SECOND  # The longest time that the servers need to replace a primary.
     grace = "45s"  # After SIGTERM, it keeps serving its clients for 15 s.
     unknown = (PyMongoError,)  # These driver errors leave an outcome unknown. During startup they cause a retry.
-    programs = MappingProxyType({"mongod": Program(install="install MongoDB (conda-forge: mongodb)")})
+    programs = frozendict({"mongod": Program(install="install MongoDB (conda-forge: mongodb)")})
 
     def commands(self, site: Site) -> Sequence[Sequence[str]]:
         rollback_limit = ROLLBACK_LIMIT_SECONDS[site.options.get("rollback", "any")]

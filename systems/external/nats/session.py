@@ -9,7 +9,7 @@ import threading
 from collections.abc import Coroutine
 from concurrent.futures import FIRST_COMPLETED, Future, wait
 from contextlib import suppress
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from nats.aio.client import Client as Driver
 from nats.errors import Error, NoRespondersError
@@ -17,8 +17,6 @@ from nats.js.errors import APIError, KeyWrongLastSequenceError, NoStreamResponse
 
 from ...database import Refused, Site, Unknown, closed_on_error
 from ..drivers import DRIVER_TIMEOUT_FRACTION, error_summary, os_errors
-
-T = TypeVar("T")
 
 DEFINITE_ERRORS: Final = (KeyWrongLastSequenceError, NoStreamResponseError, NoRespondersError)
 """The errors that mean a write had no effect. Either no server received it, or the leader did not propose it, because
@@ -59,7 +57,7 @@ class Session:
         with suppress(RuntimeError):  # the loop is closed already
             self._loop.call_soon_threadsafe(self._end)
 
-    def run(self, request: Coroutine[Any, Any, T]) -> T:
+    def run[T](self, request: Coroutine[Any, Any, T]) -> T:
         """Run a request and return its result. Raise Refused or Unknown, immediately if the connection closes."""
         future: Future[Any] = Future()  # Stays pending if the session is already closed.
         if self._closed.done():

@@ -66,7 +66,7 @@ class Client(SqlClient):
                 _describe_error(error)
             ) from None
 
-    def _execute(self, statement: str, *arguments: object) -> "psycopg.Cursor[Row]":
+    def _execute(self, statement: str, *arguments: object) -> psycopg.Cursor[Row]:
         return self._ask(statement, arguments or None)
 
     def _compare_and_set(self, row: str, old: Value, new: Value) -> bool:

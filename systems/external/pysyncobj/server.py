@@ -2,7 +2,6 @@
 
 import importlib.util
 from collections.abc import Mapping, Sequence
-from types import MappingProxyType
 
 from splitbrain.errors import UsageError
 from splitbrain.support.installation import install_command
@@ -16,7 +15,7 @@ from .connection import CLIENT_PORT, PEER_PORT, Client, query_local_state
 class PySyncObj(Adapter):
     """The adapter for a PySyncObj cluster. Without a journal, a killed server loses its state."""
 
-    programs: Mapping[str, Program] = MappingProxyType({})
+    programs: Mapping[str, Program] = frozendict()
 
     ports = (CLIENT_PORT, PEER_PORT)
 

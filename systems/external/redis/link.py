@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 from socket import socket
-from typing import Any, TypeAlias
+from typing import Any
 
 from redis import Redis, RedisError, Sentinel
 from redis.backoff import NoBackoff
@@ -11,7 +11,7 @@ from redis.retry import Retry
 from ...database import Site, closed_on_error
 from ..drivers import os_errors, server_at
 
-Link: TypeAlias = Any
+type Link = Any
 """A `redis.Redis`. Its own annotations are unusable here, because they declare every result as possibly awaitable."""
 
 

@@ -3,7 +3,6 @@
 import hashlib
 from collections.abc import Mapping, Sequence
 from contextlib import closing
-from types import MappingProxyType
 from typing import Any
 
 from redis import RedisError
@@ -54,7 +53,7 @@ class Redis(Adapter):
     ports = (PORT, SENTINEL_PORT)
     unknown = (RedisError,)  # These driver errors leave an outcome unknown. During startup they cause a retry.
     admin = {"rewrite_log": rewrite_log}
-    programs = MappingProxyType(
+    programs = frozendict(
         {
             "redis-server": Program(
                 install="install Redis (Debian and conda-forge: redis-server)",

@@ -7,7 +7,7 @@ import hashlib
 import json
 from collections.abc import Callable, Mapping
 from functools import cached_property, partial
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from botocore.exceptions import BotoCoreError, ClientError, ConnectTimeoutError, EndpointConnectionError
 
@@ -19,7 +19,7 @@ from ...database import Refused, Site, Unknown
 from ..drivers import is_strict
 from .link import bucket, create_client, error_code, error_message
 
-S3Response: TypeAlias = Mapping[str, Any]
+type S3Response = Mapping[str, Any]
 
 ELEMENTS: Final = "elements/"
 """The folder of the set. Reading the set lists it."""

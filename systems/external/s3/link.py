@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from functools import cache
 from ssl import CERT_NONE, SSLContext
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from botocore import UNSIGNED
 from botocore.config import Config
@@ -24,7 +24,7 @@ from urllib3.exceptions import InsecureRequestWarning
 from ...database import Site
 from ..drivers import DRIVER_TIMEOUT_FRACTION, error_summary, is_strict
 
-Link: TypeAlias = Any
+type Link = Any
 """An S3 client. botocore generates its methods at run time."""
 PORT: Final = 8333
 LOCAL_SETTINGS: Final = {"user": "splitbrain", "password": "splitbrain", "database": "splitbrain"}

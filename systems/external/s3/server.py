@@ -2,7 +2,6 @@
 
 from collections.abc import Mapping, Sequence
 from contextlib import closing
-from types import MappingProxyType
 from typing import Final
 
 from botocore.exceptions import BotoCoreError, ClientError
@@ -22,7 +21,7 @@ class SeaweedFS(Adapter):
     A filer stores the object metadata. It runs in the first gateway, or with `filers=own` in every gateway.
     """
 
-    groups = MappingProxyType(
+    groups = frozendict(
         {
             "master": Group(1, port=MASTER_PORT, clients=False),
             "volume": Group(2, port=VOLUME_PORT, clients=False),
@@ -33,9 +32,7 @@ class SeaweedFS(Adapter):
     grace = "60s"  # A volume server gives its HTTP connections 30 s to close.
     # These driver errors leave an outcome unknown. During startup they cause a retry.
     unknown = (BotoCoreError, ClientError)
-    programs = MappingProxyType(
-        {"weed": Program(install="install SeaweedFS (conda-forge: seaweedfs)", version=("version",))}
-    )
+    programs = frozendict({"weed": Program(install="install SeaweedFS (conda-forge: seaweedfs)", version=("version",))})
 
     def commands(self, site: Site) -> Sequence[Sequence[str]]:
         here = site.directory

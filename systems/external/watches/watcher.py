@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import replace
 from queue import Empty, Queue
-from typing import Final, Protocol, TypeAlias
+from typing import Final, Protocol
 
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value
@@ -16,7 +16,7 @@ from ...system import System
 FIRST_CHANGE_TIMEOUT_SECONDS: Final = 0.2
 """Seconds for which an operation waits for the first change."""
 
-Change: TypeAlias = tuple[int, str, Value]
+type Change = tuple[int, str, Value]
 """A revision, a key, and the new value; None for a deletion."""
 
 

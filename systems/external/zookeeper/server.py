@@ -3,7 +3,6 @@
 from collections.abc import Mapping, Sequence
 from contextlib import closing, suppress
 from pathlib import Path
-from types import MappingProxyType
 
 from kazoo.exceptions import KazooException, NodeExistsError
 
@@ -29,7 +28,7 @@ class ZooKeeper(Adapter):
     """The adapter for a ZooKeeper ensemble."""
 
     ports = (PORT, PEER_PORT, ELECTION_PORT)
-    programs = MappingProxyType(
+    programs = frozendict(
         {
             "java": Program(install="install a Java runtime (Debian: default-jre-headless)", version=("-version",)),
             "zookeeper.jar": Program(

@@ -252,7 +252,7 @@ def test_only_the_simulator_starts_the_services(project: Path, monkeypatch: pyte
     write(project, {"compose.yaml": "services: {app: {build: ., command: x}}", **DRIVER})
     monkeypatch.setattr("splitbrain.systems.running.description.system_of", lambda name, _: f"the cluster of {name}")
     assert catalogue.system("compose.yaml") == "the cluster of compose.yaml"
-    assert repr(Test("compose.yaml", world="simulated", seed=1)) == (
+    assert repr(Test("compose.yaml", mode="simulated", seed=1)) == (
         "Test(system='compose.yaml', workload='tests', seed=1, mode='simulated')"
     )
 
@@ -260,7 +260,7 @@ def test_only_the_simulator_starts_the_services(project: Path, monkeypatch: pyte
 @pytest.mark.slow
 def test_a_search_can_inject_crash_points_into_services(project: Path) -> None:
     write(project, {"compose.yaml": "services: {app: {build: ., command: x}}", **DRIVER})
-    job = Job(test=Test("compose.yaml", world="simulated", seed=1))
+    job = Job(test=Test("compose.yaml", mode="simulated", seed=1))
     jobs = SearchJobs([job], project / "runs")
     assert [number for number in range(8) if jobs.planned(replace(job, number=number)).localizes] == [6]
 
@@ -315,7 +315,7 @@ def test_one_file_serves_the_simulator_and_a_running_cluster(project: Path) -> N
 def test_most_default_schedules_have_request_faults(project: Path, checks: str, ends: set[bool]) -> None:
     write(project, {"compose.yaml": "services: {app: {build: ., command: x}}", f"tests/{checks}": ":", **DRIVER})
     with catalogue.caching_compose_files():
-        plans = [plan_of(Test("compose.yaml", world="simulated", seed=seed)) for seed in range(20)]
+        plans = [plan_of(Test("compose.yaml", mode="simulated", seed=seed)) for seed in range(20)]
     for plan in plans:
         validate_schedule(plan.faults, None, "plan")
     assert sum(any(each.family == "requests.delay" for each in plan.faults) for plan in plans) == 16

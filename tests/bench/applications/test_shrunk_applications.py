@@ -40,7 +40,7 @@ def test_a_job_that_waited_behind_others_is_lost_without_them(project: Path) -> 
     write(project, QUEUE)
     requests = [Request("parallel_driver_submit", input=number, thread=0, at=0) for number in range(1, 11)]
     kill = Fault(family="kill", on="worker1", at="8s", lasts="1s")
-    failed = run("compose.yaml", world="simulated", seed=1, time="10s", clients=1, requests=requests, schedule=[kill])
+    failed = run("compose.yaml", mode="simulated", seed=1, time="10s", clients=1, requests=requests, schedule=[kill])
     assert int(failed.record.findings[0].sentence) > 5
     small = shrink(failed).result
     assert small is not None
@@ -49,7 +49,7 @@ def test_a_job_that_waited_behind_others_is_lost_without_them(project: Path) -> 
 
 def test_an_emitted_test_has_the_defaults_of_its_application_in_any_folder(project: Path) -> None:
     write(project, QUEUE | {"tests/eventually_finished": "exit 1"})
-    failed = run("compose.yaml", world="simulated", seed=1, time="1s", faults="none")
+    failed = run("compose.yaml", mode="simulated", seed=1, time="1s", faults="none")
     (file := project / "test_emitted.py").write_text(regression_test_source(failed))
     with chdir(project.parent):
         assert run_path(str(file))["TEST"] == failed.test

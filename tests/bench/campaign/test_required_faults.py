@@ -33,7 +33,7 @@ def night(cli):
     def night(bugs, *, seeds=1, seed=0, known=(), shrink="--shrink", expect=1):
         Path("n.toml").write_text(f"known = {json.dumps([*known])}\nsystem = {SYSTEM!r}\n")
         knobs = " ".join(f"-o {name}={value}" for name, value in enabling(bugs))
-        options = f"--goal linearizable --seed {seed} --seeds {seeds}"
+        options = f"--fail-on linearizable --seed {seed} --seeds {seeds}"
         return json.loads(cli(f"campaign n.toml {options} {knobs} --keep 1 -j1 {shrink} --json", expect=expect).stdout)
 
     return night

@@ -110,7 +110,7 @@ def test_a_campaign_that_cannot_simulate_runs_nothing(project, monkeypatch):
     monkeypatch.setattr(
         "splitbrain.bench.runtimes.tracer.simulation.tracer_unavailable_reason", lambda: "it forbids namespaces"
     )
-    assert main.run(["campaign", "compacting_store:system", "--world", "simulated"]) == BAD_INPUT
+    assert main.run(["campaign", "compacting_store:system", "--mode", "simulated"]) == BAD_INPUT
     assert not Path("runs").exists()
 
 

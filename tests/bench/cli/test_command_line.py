@@ -804,7 +804,7 @@ def test_equal_tests_give_equal_bytes_whatever_the_hash_seed() -> None:
 
 def start(
     arguments: Sequence[str], before: Callable[[], None] | None = None, **environment: str
-) -> "subprocess.Popen[str]":
+) -> subprocess.Popen[str]:
     return subprocess.Popen(
         [sys.executable, "-m", "splitbrain", *arguments],
         stdout=subprocess.PIPE,

@@ -226,7 +226,7 @@ def test_a_campaign_names_the_examples_of_each_failure_group(run_json: Ask) -> N
 
 @pytest.mark.slow
 def test_real_processes_record_the_responding_server_and_the_leader(run_json: Ask) -> None:
-    found = run_json("run raft --world local --servers 3 --faults none --operations 20 --seed 1")
+    found = run_json("run raft --mode real --servers 3 --faults none --operations 20 --seed 1")
     servers = json.loads((Path(found["run"]) / "servers.json").read_text())
     assert servers["asked"]
     assert set(servers["asked"].values()) <= {each["server"] for each in servers["roles"] if each["role"] == "leader"}

@@ -124,24 +124,24 @@ def test_former_and_current_names_describe_the_same_test(tmp_path):
 
     [job] = jobs('mode = "real"\nfail-on = "linearizable"\nmax-states = 7')
     assert jobs('world = "local"\ngoal = "linearizable"\nconfigurations = 7') == (job,)
-    assert (job.test.world, job.test.goal, job.budget[1]) == ("local", "linearizable", 7)
+    assert (job.test.mode, job.test.fail_on, job.budget[1]) == ("local", "linearizable", 7)
     assert "--mode real" in command(job.test)
     assert len(jobs('world = ["local", "simulated"]\n[[tests]]\nmode = "real"')) == 1
 
 
 def test_former_flags_work_but_are_not_in_the_help(cli):
-    cli(f"run {SHORT} --world simulated --goal all --configurations 99", expect=0)
+    cli(f"run {SHORT} --mode simulated --fail-on all --max-states 99", expect=0)
     assert not [
-        flag for flag in ("--world", "--goal", "--configurations") if flag in cli("run --help-all", expect=0).stdout
+        flag for flag in ("--mode", "--fail-on", "--max-states") if flag in cli("run --help-all", expect=0).stdout
     ]
 
 
 @pytest.mark.parametrize("function", [splitbrain.run, splitbrain.verify])
 def test_python_api_accepts_mode_and_fail_on(function):
     test = function("ping_pong", faults="none", operations=5, mode="simulated", fail_on="linearizable").test
-    assert (test.world, test.goal) == ("simulated", "linearizable")
+    assert (test.mode, test.fail_on) == ("simulated", "linearizable")
     with pytest.raises(splitbrain.UsageError, match="mode"):
-        function("ping_pong", mode="real", world="simulated")
+        function("ping_pong", mode="real", mode="simulated")
 
 
 def test_replay_names_a_downloaded_run_by_a_path_that_lasts(cli):

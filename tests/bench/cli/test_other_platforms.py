@@ -75,7 +75,7 @@ def test_failures_are_found_explored_and_explained_on_any_system(tmp_path: Path)
 @pytest.mark.slow
 def test_anything_that_needs_linux_is_refused_in_one_line(tmp_path: Path) -> None:
     (tmp_path / "mine.py").write_text(SERVICE)
-    commands = ("run raft --world local --seed 1", "run etcd --seeds 3", "campaign etcd --seeds 5", "run mine:system")
+    commands = ("run raft --mode real --seed 1", "run etcd --seeds 3", "campaign etcd --seeds 5", "run mine:system")
     codes, text = run_on_fake_windows(tmp_path, *commands)
     assert codes == [BAD_INPUT] * 4, text
     lines = [line for line in text.splitlines() if not line.startswith(("exit ", "running "))]

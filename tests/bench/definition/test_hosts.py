@@ -48,7 +48,7 @@ REMOTE = Test(
     system="ping_pong",
     workload="ping",
     seed=1,
-    world="remote",
+    mode="remote",
     remote=Remote(hosts=("a", "b:23"), known_hosts="known", check=False, identity="key", python="/opt/python"),
 )
 
@@ -59,7 +59,7 @@ def test_the_command_of_a_test_names_its_hosts_and_how_they_are_reached() -> Non
 
 
 def test_hosts_are_part_of_the_name_of_a_run() -> None:
-    other = Test(system="ping_pong", workload="ping", seed=1, world="remote", remote=Remote(hosts=("a",)))
+    other = Test(system="ping_pong", workload="ping", seed=1, mode="remote", remote=Remote(hosts=("a",)))
     assert run_id(REMOTE) != run_id(other)
 
 

@@ -16,9 +16,9 @@ from splitbrain.systems import raft
 
 def test_both_spellings_make_the_same_test() -> None:
     test = Test("raft", mode="real", fail_on="linearizable")
-    assert test == Test("raft", world="local", goal="linearizable") == pickle.loads(pickle.dumps(test))
-    assert (test.mode, test.fail_on, test.world, test.goal) == ("real", "linearizable", "local", "linearizable")
-    assert msgspec.structs.replace(test, world="simulated").mode == "simulated"
+    assert test == Test("raft", mode="real", fail_on="linearizable") == pickle.loads(pickle.dumps(test))
+    assert (test.mode, test.fail_on, test.mode, test.fail_on) == ("real", "linearizable", "local", "linearizable")
+    assert msgspec.structs.replace(test, mode="simulated").mode == "simulated"
 
 
 def test_the_stored_keys_are_unchanged() -> None:
@@ -30,7 +30,7 @@ def test_the_stored_keys_are_unchanged() -> None:
 
 
 def test_the_repr_and_the_signature_use_the_current_spelling() -> None:
-    text = repr(Test("raft", world="local", goal="linearizable"))
+    text = repr(Test("raft", mode="real", fail_on="linearizable"))
     assert "mode='real'" in text
     assert "fail_on='linearizable'" in text
     assert {"mode", "fail_on"} <= inspect.signature(Test).parameters.keys()
@@ -38,7 +38,7 @@ def test_the_repr_and_the_signature_use_the_current_spelling() -> None:
 
 def test_passing_both_spellings_is_an_error() -> None:
     with pytest.raises(UsageError, match="pass only mode"):
-        Test("raft", mode="real", world="local")
+        Test("raft", mode="real", mode="real")
 
 
 def test_a_system_accepts_a_default_mode() -> None:
@@ -60,7 +60,7 @@ def test_either_spelling_replaces_a_systems_mode(original: dict[str, str], keywo
 
 def test_a_system_rejects_conflicting_modes() -> None:
     with pytest.raises(UsageError, match="pass only mode"):
-        System("mine", "", raft.system.deploy, raft.system.fault_model, ("register",), mode="real", world="simulated")
+        System("mine", "", raft.system.deploy, raft.system.fault_model, ("register",), mode="real", mode="simulated")
 
 
 @pytest.mark.parametrize("key", ["fail_on", "fail-on", "goal"])

@@ -53,7 +53,7 @@ def test_a_run_that_stopped_at_its_violation_is_repeated_that_far() -> None:
 
 def test_runs_that_cannot_be_repeated_are_refused(result: splitbrain.RunResult) -> None:
     with pytest.raises(UsageError, match="needs a simulated run"):
-        replace(result, test=splitbrain.Test(system="raft", seed=2, world="local")).happens_before()
+        replace(result, test=splitbrain.Test(system="raft", seed=2, mode="real")).happens_before()
     with pytest.raises(UsageError, match="interrupted"):
         replace(result, record=msgspec.structs.replace(result.record, grade="interrupted")).happens_before()
     with pytest.raises(ContractError, match="differed"):

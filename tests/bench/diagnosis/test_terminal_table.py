@@ -78,7 +78,7 @@ def test_the_table_has_the_write_of_the_expected_value(tmp_path):
         violation = violation_of(result)
         return violation and len(violation.allowed) == 1 and violation.allowed[0].isdigit()
 
-    result = first(seeds("paxos", bug="ignores-votes", goal="linearizable"), expects_one_number)
+    result = first(seeds("paxos", bug="ignores-votes", fail_on="linearizable"), expects_one_number)
     expected = int(violation_of(result).allowed[0])
     (write,) = (operation for operation in result.history if written(operation) == expected)
     rows = traced_run(result.test, tmp_path).record.story.main_rows
@@ -151,7 +151,7 @@ def test_the_table_explain_and_the_viewer_open_with_the_same_events(tmp_path):
 
 
 def test_explain_and_the_viewer_start_at_the_handler_that_broke_an_invariant(tmp_path):
-    tests = seeds("primary_backup", bug="no-backup-ack", faults="partition", goal="linearizable")
+    tests = seeds("primary_backup", bug="no-backup-ack", faults="partition", fail_on="linearizable")
     result = traced_run(first(tests, lambda result: "linearizable" in result.found_by).test, tmp_path)
     trace = trace_of(result)
     start_id = run_data(

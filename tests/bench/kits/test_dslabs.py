@@ -43,12 +43,12 @@ def touch(project: Path, *names: str) -> None:
         (project / name).touch()
 
 
-def splitbrain(project: Path, arguments: str) -> "subprocess.CompletedProcess[str]":
+def splitbrain(project: Path, arguments: str) -> subprocess.CompletedProcess[str]:
     command = [sys.executable, "-m", "splitbrain", *arguments.split()]
     return subprocess.run(command, cwd=project, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
 
 
-def run_lab(project: Path, lab: str, options: str) -> "subprocess.CompletedProcess[str]":
+def run_lab(project: Path, lab: str, options: str) -> subprocess.CompletedProcess[str]:
     return splitbrain(project, f"run splitbrain_{lab}.py --seed 1 --clients 2 --time 4s --no-shrink {options}")
 
 

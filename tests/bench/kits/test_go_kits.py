@@ -65,12 +65,12 @@ class Solution:
         (command,) = (each for each in commands if f"{lab}.bin" in each)
         subprocess.run(command, shell=True, cwd=self.project, check=True)
 
-    def run(self, lab: str, faults: list[dict], options: str = "") -> "subprocess.CompletedProcess[str]":
+    def run(self, lab: str, faults: list[dict], options: str = "") -> subprocess.CompletedProcess[str]:
         (self.project / "faults.json").write_text(json.dumps(faults))
         schedule = "faults.json" if faults else "none"
         return self.splitbrain(f"run splitbrain_{lab}.py --seed 1 --time 3s --no-shrink --faults {schedule} {options}")
 
-    def splitbrain(self, arguments: str) -> "subprocess.CompletedProcess[str]":
+    def splitbrain(self, arguments: str) -> subprocess.CompletedProcess[str]:
         command = [sys.executable, "-m", "splitbrain", *arguments.split()]
         return subprocess.run(command, cwd=self.project, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
 

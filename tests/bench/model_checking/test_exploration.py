@@ -237,7 +237,7 @@ def test_moves_round_trip_through_text() -> None:
         ("raft --timers 9 --memory 100K", 2, "OUT OF MEMORY"),
         ("raft --timers 9 --for 1ns", 2, "OUT OF TIME"),
         ("raft --first king --for 1ns", 2, "'king' was not reached"),
-        ("raft --goal fast", BAD_INPUT, "choose from linearizable, invariants, one-leader"),
+        ("raft --fail-on fast", BAD_INPUT, "choose from linearizable, invariants, one-leader"),
         ("raft --only jump", BAD_INPUT, "choose from read, write, cas"),
         ("raft --duplicates some", BAD_INPUT, "or any"),
         ("explored_systems:ordered --kills 1", BAD_INPUT, "--kills 0"),

@@ -117,7 +117,7 @@ def test_a_duplicate_sigint_counts_as_one_ctrl_c(world: str) -> None:
     def before() -> None:
         signal.signal(signal.SIGINT, signal.SIG_DFL)
 
-    with start([*LONG, "--world", world], before) as process:
+    with start([*LONG, "--mode", world], before) as process:
         assert process.stderr is not None
         next(line for line in process.stderr if "running the workload" in line and " operations" in line)
         process.send_signal(signal.SIGINT)
@@ -223,7 +223,7 @@ def test_ctrl_c_does_not_change_the_verdict_of_a_check(place: str, monkeypatch: 
 @pytest.mark.parametrize("place", ["runtime.LocalRuntime._start", "machines.ThisMachine.close"])
 def test_ctrl_c_while_processes_start_or_end_is_not_an_error(place: str, monkeypatch: pytest.MonkeyPatch) -> None:
     press_ctrl_c_in(f"runtimes.node_processes.{place}", monkeypatch)
-    assert main.run(["run", "ping_pong", "--world", "local", "--seed", "1", "--operations", "5"]) == 2
+    assert main.run(["run", "ping_pong", "--mode", "real", "--seed", "1", "--operations", "5"]) == 2
 
 
 def test_a_second_interrupt_prints_the_history_path(
@@ -243,7 +243,7 @@ def test_file_descriptor_exhaustion_is_reported() -> None:
     def before() -> None:
         resource.setrlimit(resource.RLIMIT_NOFILE, (16, 16))
 
-    with start(["run", "raft", "--world", "local", "--seed", "1"], before) as process:
+    with start(["run", "raft", "--mode", "real", "--seed", "1"], before) as process:
         _, err = process.communicate()
     assert process.returncode == BAD_INPUT
     assert "too few file descriptors: raise the limit" in err.splitlines()[-1]

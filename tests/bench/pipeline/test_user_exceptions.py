@@ -16,7 +16,7 @@ pytestmark = [pytest.mark.real_time, pytest.mark.slow]
 NODES = "raising:nodes --faults kill"
 SERVICE = "raising:asyncio_service --faults none"
 DATABASE = "raising:database --faults none --clients 1 --rate 1000 --network loopback"
-TRACED = "raising:database --faults none --clients 1 --world simulated"
+TRACED = "raising:database --faults none --clients 1 --mode simulated"
 
 SIMULATED = {
     **{(NODES, place): BAD_INPUT for place in ("deploy", "node", "handler", "monitor", "calls", "signatures")},

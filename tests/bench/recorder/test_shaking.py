@@ -26,7 +26,7 @@ def sign(number):
 
 steps = []
 for number in (1, -1):
-    with stepping(steps.append, sys._getframe()):
+    with stepping(steps.append):
         sign(number)
 print("stepped:", len(steps) > 4, len(steps))
 """

@@ -66,7 +66,7 @@ def test_the_test_passes_after_the_fix_and_says_that_its_site_is_gone(output_aft
 def test_each_server_takes_the_leaders_place_together_with_its_client():
     cut = Fault(family="partition", shape="isolate", on="n2", at="1s", lasts="1s")
     requests = [Request("write", "x", 1, thread=4, at="1.5s"), Request("read", "x", thread=0, at="3s")]
-    kept = Test("compacting_store:system", world="simulated", servers=3, schedule=[cut], requests=requests)
+    kept = Test("compacting_store:system", mode="simulated", servers=3, schedule=[cut], requests=requests)
     others = list(shrunk_variations(kept, 0))
     assert {each.schedule[0].on for each in others if each.seed == kept.seed} == {"n1", "n2", "n3"}
     for each in others:

@@ -171,7 +171,7 @@ def test_errors_in_the_leads_hook_are_reported():
 @pytest.mark.long
 @pytest.mark.skipif(sys.platform != "linux", reason="Linux")
 def test_service_processes_report_their_leader():
-    result = run(standby_test("quick", world="local", faults="leaders", rate=20, operations=200))
+    result = run(standby_test("quick", mode="real", faults="leaders", rate=20, operations=200))
     assert result.record.tested.failovers >= 1  # In real time it is chance whether clients meet both leaders.
 
 

@@ -90,7 +90,7 @@ def test_a_maelstrom_plan_reproduces_its_run_and_accepts_an_extra_fault(seeds, t
 @with_seeds
 def test_an_etcd_plan_reproduces_its_run_and_accepts_an_extra_fault(installed, seeds, tmp_path):
     installed("etcd")
-    tests = (Test("etcd", world="simulated", seed=seed, operations=60) for seed in seeds)
+    tests = (Test("etcd", mode="simulated", seed=seed, operations=60) for seed in seeds)
     assert_repeat_and_take_a_further_fault(tests, tmp_path)
 
 

@@ -259,7 +259,7 @@ def test_in_real_time_only_faults_of_a_steady_interval_begin_before_clients_are_
     model = replace(SYSTEM.fault_model, interval=interval)
     world = ScriptedWorld(answer=silence)
     fault = Fault(unit=0, family="kill", at=50 * MILLISECOND, lasts=20 * MILLISECOND)
-    drive(world, example(world="local"), [fault], system=replace(SYSTEM, fault_model=model))
+    drive(world, example(mode="real"), [fault], system=replace(SYSTEM, fault_model=model))
     assert len(performed(world, Inject)) == injected
 
 
@@ -275,7 +275,7 @@ def test_the_next_fault_makes_up_for_the_time_that_faults_waited(planned: int, b
         Fault(unit=0, family="pause", at=SECOND, lasts=25 * SECOND),
         Fault(unit=1, family="pause", at=planned * SECOND, lasts=SECOND),
     ]
-    drive(world, example(world="local", operations=3000, time=30 * SECOND, timeout=SECOND // 2), plan)
+    drive(world, example(mode="real", operations=3000, time=30 * SECOND, timeout=SECOND // 2), plan)
     assert [round(time / SECOND) for time, _ in performed(world, Inject)] == [1, begins]
 
 

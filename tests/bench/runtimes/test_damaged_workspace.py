@@ -70,7 +70,7 @@ def test_uncreatable_service_directory_is_an_error(root: Path) -> None:
 @pytest.mark.slow
 def test_removed_process_workspace_is_an_error(root: Path) -> None:
     kill = Fault(unit=0, family="kill", at=SECOND // 2, lasts=SECOND // 4, on="s1")
-    test = Test(system="exactly_once", world="local", seed=1, schedule=[kill], time=2 * SECOND, rate=50)
+    test = Test(system="exactly_once", mode="real", seed=1, schedule=[kill], time=2 * SECOND, rate=50)
     with pytest.raises(BenchError, match="was removed or emptied"):
         run(test, root.parent / "run", progress=once_during_run(lambda: shutil.rmtree(root)))
 
@@ -82,7 +82,7 @@ def test_unwritable_disk_file_interrupts_the_run(root: Path) -> None:
         for pid in {int(line.split()[0]) for line in record.read_text().splitlines()} - {os.getpid()}:
             resource.prlimit(pid, resource.RLIMIT_FSIZE, (1, 1))
 
-    test = Test(system="exactly_once", world="local", seed=1, faults="none", time=2 * SECOND, rate=50)
+    test = Test(system="exactly_once", mode="real", seed=1, faults="none", time=2 * SECOND, rate=50)
     record = run(test, progress=once_during_run(limit)).record
     assert record.grade == "interrupted"
     assert ".disk: cannot be written: File too large" in record.sentence

@@ -74,7 +74,7 @@ class Case:
 
 CASES = {
     "simulated": Case("simulated", "raft_membership", OF_NODES | {"old-messages"}),
-    "local": Case("local", "raft_membership --world local", OF_NODES | OF_PROCESSES),
+    "local": Case("local", "raft_membership --mode real", OF_NODES | OF_PROCESSES),
     "databases": Case("databases", "contract_store:system", OF_DATABASES),
     **{
         f"databases-{name}": Case("databases", "contract_store:system", OF_DATABASES | FAULTS_BY_NETWORK[name], name)
@@ -82,7 +82,7 @@ CASES = {
     },
     "traced-databases": Case(
         "traced databases",
-        "contract_store:system --world simulated",
+        "contract_store:system --mode simulated",
         OF_DATABASES - OF_PROCESSES | FAULTS_BY_NETWORK["proxies"] | {"disk.reorder", "disk.torn", "idle"},
     ),
     "maelstrom": Case(
@@ -92,7 +92,7 @@ CASES = {
     ),
     "traced": Case(
         "traced",
-        f"maelstrom --world simulated --workload broadcast --servers 3 -o settle=0s --bin {shlex.quote(NODE)}",
+        f"maelstrom --mode simulated --workload broadcast --servers 3 -o settle=0s --bin {shlex.quote(NODE)}",
         EVERYWHERE | OF_MESSAGES | {*CLOCKS, "disk.loss", "disk.reorder", "disk.torn", "idle"},
     ),
     "running": Case("running", "cluster.toml", {"kill", "pause"}, lasts=2 * SECOND),

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from splitbrain import Database, Fault, Site, Test, Tolerance, external, run
+from splitbrain import Adapter, Fault, Site, Test, Tolerance, external, run
 from splitbrain.support.units import MILLISECOND, SECOND
 
 pytestmark = pytest.mark.real_time
@@ -51,7 +51,7 @@ def test_a_killed_server_responds_after_heal_and_a_crashed_one_does_not(world: s
     assert ("ok" in outcomes) == (family == "kill")
 
 
-class Spare(Database):
+class Spare(Adapter):
     """Two servers of `registerd`, of which n2 has all data. A client of n1 needs n1 to be up all the same."""
 
     def commands(self, site: Site) -> list[list[str]]:
@@ -74,7 +74,7 @@ spare = external(
 @linux
 @pytest.mark.slow
 def test_clients_of_a_crashed_server_of_a_database_are_served_by_the_others() -> None:
-    test = Test(system=f"{__name__}:spare", workload="register", world="local", **SHORT, **until_heal("crash", "n1"))
+    test = Test(system=f"{__name__}:spare", workload="register", mode="real", **SHORT, **until_heal("crash", "n1"))
     record = run(test).record
     assert [(effect.family, effect.targets) for effect in record.effects] == [("crash", ("n1",))]
     assert record.liveness.met, record.liveness.sentence

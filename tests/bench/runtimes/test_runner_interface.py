@@ -13,14 +13,14 @@ from splitbrain.bench.runtimes.processes.networks.network import missing
 from splitbrain.bench.runtimes.registry import kind_of
 from splitbrain.nemesis.fault import Trigger, TriggerEvent
 from splitbrain.support.units import MILLISECOND
-from splitbrain.systems.mode_names import STORED_MODES
+from splitbrain.systems.mode_names import MODES
 
 pytestmark = pytest.mark.real_time
 
 MOMENTS: tuple[TriggerEvent, ...] = ("before_send", "after_send", "deliver", "sync_start", "sync_done")
 WORLDS = [
     pytest.param(name, marks=() if name in ("simulated", "local") else pytest.mark.slow)
-    for name in (*STORED_MODES, "namespaces", "proxies")
+    for name in (*MODES, "namespaces", "proxies")
 ]
 
 

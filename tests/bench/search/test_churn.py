@@ -72,7 +72,7 @@ def test_three_triggers_produce_figure_8_in_a_c_server(tmp_path):
         (lambda: Scene(by="cut"), "choose from partition, kill, pause"),
         (lambda: walk("none", "whole"), "list of splitbrain.Scene"),
         (lambda: run(walk("none", WHOLE, servers=2)), "at least 3 servers"),
-        (lambda: run(Test("raft", world="local", plan=walk("none", WHOLE).plan)), "churn requires simulated mode"),
+        (lambda: run(Test("raft", mode="real", plan=walk("none", WHOLE).plan)), "churn requires simulated mode"),
         (lambda: run(walk("none", Scene(hides=True))), "external programs do not support `hides`"),
     ],
 )

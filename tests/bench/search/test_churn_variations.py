@@ -95,7 +95,7 @@ def test_variations_depend_on_the_planner(planner, expected):
     ],
 )
 def test_variations_expose_bugs_to_clients(bug, scene):
-    results = (churn(*[scene, COMMIT] * 4, bug=bug, seed=seed, goal="linearizable") for seed in range(100))
+    results = (churn(*[scene, COMMIT] * 4, bug=bug, seed=seed, fail_on="linearizable") for seed in range(100))
     assert any("linearizable" in each.found_by for each in results)
 
 
@@ -144,7 +144,7 @@ def test_only_a_configured_workload_needs_its_own_conclusive_run(configurations,
 def test_an_anomaly_has_one_group_and_one_known_pattern_in_both_workloads():
     def stale_read(workload):
         tests = (
-            Test("primary_backup", bug="reads-alone", workload=workload, seed=seed, goal="linearizable")
+            Test("primary_backup", bug="reads-alone", workload=workload, seed=seed, fail_on="linearizable")
             for seed in range(200)
         )
         rows = (run_job(Job(test=test)) for test in tests)

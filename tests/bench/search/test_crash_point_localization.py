@@ -12,7 +12,7 @@ def row_of(monkeypatch, server, large=False):
     MadeUpRuns(monkeypatch, server)
     aim = Aim(("idle", "burst", "restart"), "kill", "power", 16, enlarges_values=large)
     options = {"values": "large"} if large else {}
-    test = Test(STORE, world="simulated", options=options, plan=Plan((), Outline("20s"), aim=aim))
+    test = Test(STORE, mode="simulated", options=options, plan=Plan((), Outline("20s"), aim=aim))
     return run_job(Job(test=test, localizes=True))
 
 

@@ -126,7 +126,7 @@ def test_a_deliberate_exit_at_a_time_skip_is_inconclusive_even_if_it_needs_a_cra
 @pytest.mark.long
 def test_the_command_names_the_crash_point_and_shrinks_to_that_kill(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
-    options = ["--world", "simulated", "-o", "flaw=removes-log-first", "--clients", "2", "--keys", "2", "--seed", "1"]
+    options = ["--mode", "simulated", "-o", "flaw=removes-log-first", "--clients", "2", "--keys", "2", "--seed", "1"]
     assert command(["run", STORE, *options, "--until-failure", "--seeds", "5", *ONLY_LOCALIZE]) == 1
     place = "n1 was killed after it removed `log`, and before it renamed `new` to `snapshot`"
     printed = capsys.readouterr().out
@@ -229,7 +229,7 @@ def test_interrupted_localization_is_reported_and_retried(tmp_path, monkeypatch)
 @pytest.mark.usefixtures("verbose")
 def test_a_campaign_stores_and_names_the_crash_point(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
-    options = ["--world", "simulated", "-o", "flaw=removes-log-first", "--clients", "2", "--keys", "2"]
+    options = ["--mode", "simulated", "-o", "flaw=removes-log-first", "--clients", "2", "--keys", "2"]
     assert command(["campaign", STORE, *options, "--seeds", "1", *ONLY_LOCALIZE, "--name", "night"]) == 1
     printed = capsys.readouterr().out
     assert "location: n1 was killed after it removed `log`" in printed
@@ -265,9 +265,7 @@ def test_a_server_that_refuses_each_large_value_gets_small_ones():
 
 def test_large_values_reach_a_server_whose_adapter_knows_nothing_of_them(tmp_path, monkeypatch):
     monkeypatch.syspath_prepend(Path(__file__).resolve().parents[2] / "helpers" / "single_server")
-    test = Test(
-        "registers:system", world="simulated", keys=1, faults="none", operations=20, options={"values": "large"}
-    )
+    test = Test("registers:system", mode="simulated", keys=1, faults="none", operations=20, options={"values": "large"})
     result = run(test, tmp_path / "run", keep_data=True)
     assert result.grade == "valid"
     assert {type(each.output) for each in result.history.operations if each.f == "read"} <= {int, type(None)}

@@ -19,6 +19,6 @@ NODE = shlex.join(
 @pytest.mark.slow
 def test_a_response_ends_a_step_before_its_deadline():
     plan = Plan([], Outline("30s"), walk=[Scene(writes=1, ends_at="response")] * 2)
-    test = Test("maelstrom", binaries={"node": NODE}, workload="lin_kv", world="simulated", servers=3, plan=plan)
+    test = Test("maelstrom", binaries={"node": NODE}, workload="lin_kv", mode="simulated", servers=3, plan=plan)
     first, second = run(test).record.effects
     assert second.started - first.started < MIN_ELECTION_NS

@@ -106,7 +106,7 @@ def test_a_correct_store_passes(system):
 def test_a_failure_replays_shrinks_and_becomes_a_regression_test(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     scenes, results = [replace(COMMIT, hides=True)] * 8, []
-    test = walk("paxos", *scenes, bug="ignores-votes", goal="linearizable")
+    test = walk("paxos", *scenes, bug="ignores-votes", fail_on="linearizable")
     row = run_job(
         Job(test=test, localizes=True, directory="runs/walk", effort=SearchCost("walk")), on_result=results.append
     )
@@ -120,7 +120,7 @@ def test_a_failure_replays_shrinks_and_becomes_a_regression_test(tmp_path, monke
 
 @pytest.mark.slow
 def test_a_replay_makes_no_claim_about_faults_that_a_rerun_cannot_remove(tmp_path, capsys):
-    test = walk("paxos", *[replace(COMMIT, hides=True)] * 8, bug="ignores-votes", goal="linearizable")
+    test = walk("paxos", *[replace(COMMIT, hides=True)] * 8, bug="ignores-votes", fail_on="linearizable")
     recorded = run(test, tmp_path / "walk", trials=False)
     assert command(["replay", str(recorded.directory), "--runs-dir", str(tmp_path)]) == 1
     assert "replaying paxos, seed 1\n" in capsys.readouterr().err

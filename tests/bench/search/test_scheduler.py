@@ -20,8 +20,8 @@ from splitbrain.bench.search.crash_points.planning import first_aim
 from splitbrain.reports.metrics.crash_points import RunCoverage
 
 STORE = "compacting_store:system"
-JOB = Job(test=Test(STORE, world="simulated"))
-CLUSTER = Job(test=Test("etcd", world="simulated"))
+JOB = Job(test=Test(STORE, mode="simulated"))
+CLUSTER = Job(test=Test("etcd", mode="simulated"))
 UPGRADED = Job(test=Test("routing_stores:system", upgrade="/bin/sh:/bin/sh"))
 WORK = {"aimed": 500, "drawn": 2000, "walk": 1000, "stall": 1000, "hot": 500, "combined": 1000, "narrow": 1000}
 
@@ -300,9 +300,9 @@ def test_a_table_that_cannot_be_read_says_what_to_do(tmp_path, text):
     [
         Test("raft"),
         Test(STORE, network="loopback"),
-        Test(STORE, world="simulated", faults="pause"),
-        Test(STORE, world="simulated", faults="none"),
-        Test(STORE, world="simulated", planner=3),
+        Test(STORE, mode="simulated", faults="pause"),
+        Test(STORE, mode="simulated", faults="none"),
+        Test(STORE, mode="simulated", planner=3),
     ],
 )
 def test_unsuitable_tests_get_no_crash_point_injection(test):
@@ -310,14 +310,14 @@ def test_unsuitable_tests_get_no_crash_point_injection(test):
 
 
 def test_crash_point_injection_uses_only_the_requested_faults():
-    aim = first_aim(Test(STORE, world="simulated", faults="kill"))
+    aim = first_aim(Test(STORE, mode="simulated", faults="kill"))
     assert (aim.at_changes, aim.at_syncs, aim.moves) == ("kill", None, ("burst", "restart", "lag"))
 
 
 @pytest.mark.slow
 def test_the_swarm_can_be_joined_by_power():
     def families(faults):
-        plans = (plan_of(Test(STORE, world="simulated", faults=faults, seed=seed)) for seed in range(40))
+        plans = (plan_of(Test(STORE, mode="simulated", faults=faults, seed=seed)) for seed in range(40))
         return {fault.family for plan in plans for fault in plan.faults}
 
     assert families("swarm,power") == families("swarm") | {"power"} != families("swarm")

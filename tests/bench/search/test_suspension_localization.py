@@ -20,9 +20,9 @@ def test_the_control_without_stalls_decides(needs_stall, monkeypatch):
     monkeypatch.setattr(made_up_runs, "SITES", (POINT,))
     monkeypatch.setattr(made_up_runs, "_hits", lambda test: [POINT] if test.plan.stalls else [])
     monkeypatch.setattr(made_up_runs, "_fault", lambda unit, hit: replace(kill(unit, hit), family="stall"))
-    stalls = plan_of(Test(STORE, world="simulated", faults="stall", seed=1)).stalls
+    stalls = plan_of(Test(STORE, mode="simulated", faults="stall", seed=1)).stalls
     investigation, simpler = Investigation(), []
-    investigation.subject = run(STORE, world="simulated", seed=1, plan=Plan((), Outline("10s"), stalls=stalls))
+    investigation.subject = run(STORE, mode="simulated", seed=1, plan=Plan((), Outline("10s"), stalls=stalls))
     localize_race(investigation, simpler.append)
     assert simpler[-1].plan.blamed == ((POINT,) if needs_stall else ())
 

@@ -29,7 +29,7 @@ def invariant_only_failure():
 
 
 def test_fail_on_linearizable_ignores_an_invariant_with_a_warning(invariant_only_failure):
-    result = run(replace(invariant_only_failure.test, goal="linearizable"))
+    result = run(replace(invariant_only_failure.test, fail_on="linearizable"))
     assert not result.found_by
     assert result.record.event_log == invariant_only_failure.record.event_log
     assert (
@@ -40,7 +40,7 @@ def test_fail_on_linearizable_ignores_an_invariant_with_a_warning(invariant_only
 
 
 def test_fail_on_linearizable_keeps_the_invariant_of_a_visible_violation():
-    result = first(seeds("primary_backup", bug="no-backup-ack", goal="linearizable"), lambda each: each.found_by)
+    result = first(seeds("primary_backup", bug="no-backup-ack", fail_on="linearizable"), lambda each: each.found_by)
     assert {"accepted-first", "linearizable"} <= set(result.found_by)
 
 

@@ -65,7 +65,7 @@ def test_a_failure_shrinks_to_a_test_that_passes_with_the_correct_server(capsys:
 @pytest.mark.sample
 @pytest.mark.parametrize(("variant", "found_by"), [("stalling", "liveness"), ("brittle", "crash")])
 def test_a_stall_and_a_crash_shrink_to_the_fault_that_they_need(variant: str, found_by: str) -> None:
-    recorded = run(f"variants:{variant}", schedule=FAULTS, world="simulated", seed=1, time="2s", rate=1, clients=1)
+    recorded = run(f"variants:{variant}", schedule=FAULTS, mode="simulated", seed=1, time="2s", rate=1, clients=1)
     smallest = shrink(recorded).result
     assert smallest is not None
     assert smallest.found_by == recorded.found_by == (found_by,)
@@ -87,7 +87,7 @@ def test_the_trace_has_payloads_and_log_lines_without_time_stamps() -> None:
 @pytest.mark.long
 def test_a_series_keeps_the_logs_of_failures_and_nothing_else(capsys: pytest.CaptureFixture[str]) -> None:
     Path("kill.json").write_text(json.dumps([{"family": "kill", "on": "n1", "at": SECOND, "lasts": SECOND // 2}]))
-    options = ["--world=simulated", "--seed=1", "--seeds=2", "--faults=kill.json", "--time=2s", "--rate=20", "--keys=1"]
+    options = ["--mode=simulated", "--seed=1", "--seeds=2", "--faults=kill.json", "--time=2s", "--rate=20", "--keys=1"]
     options += ["--clients=2"]
     assert command(["run", "variants:plain", *options]) == 0
     assert not list(Path("runs").glob("*/*/*"))

@@ -27,7 +27,7 @@ def contents(place: Path) -> dict[str, bytes]:
 @pytest.mark.long
 def test_a_run_in_real_time_gets_a_directory_of_its_own(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
-    command = ["run", "ping_pong", "--world", "local", "--seed", "1", "--faults", "none", "--operations", "5"]
+    command = ["run", "ping_pong", "--mode", "real", "--seed", "1", "--faults", "none", "--operations", "5"]
     assert main.run(command) == 0
     (first,) = Path("runs/default").iterdir()
     before = contents(first)

@@ -1,7 +1,5 @@
 """Signs of misuse in histories."""
 
-from typing import TypeAlias
-
 from msgspec.structs import replace
 from samples.handmade import build
 
@@ -9,7 +7,7 @@ from splitbrain.checkers.advice.lints import lints
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Outcome, Value
 
-Step: TypeAlias = "tuple[int, str, Value, Value, Outcome, int, int | None]"
+type Step = tuple[int, str, Value, Value, Outcome, int, int | None]
 
 
 def test_a_clean_history_has_no_warnings() -> None:

@@ -5,7 +5,7 @@ import json
 
 import journal
 
-from splitbrain import Database, Tolerance, external, service
+from splitbrain import Adapter, Tolerance, external, service
 
 ONE = {"servers": 1, "tolerance": Tolerance(kill=1), "workloads": ("read_write",)}
 
@@ -32,7 +32,7 @@ class Client:
         self.socket.close()
 
 
-class InGo(Database):
+class InGo(Adapter):
     programs = ("journal",)
     ports = (7000,)
     unknown = (json.JSONDecodeError,)

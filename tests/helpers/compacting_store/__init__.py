@@ -5,7 +5,7 @@ import sys
 from dataclasses import replace
 from pathlib import Path
 
-from splitbrain import Database, Refused, Unknown, external
+from splitbrain import Adapter, Refused, Unknown, external
 from splitbrain.systems.external.declare import MINORITY
 
 SERVER = str(Path(__file__).with_name("server.py"))
@@ -40,7 +40,7 @@ class Client:
         return json.loads(answer) if op.f == "read" else None
 
 
-class Store(Database):
+class Store(Adapter):
     ports = (7000,)
 
     def commands(self, site):

@@ -5,7 +5,7 @@ import sys
 from functools import partial
 from pathlib import Path
 
-from splitbrain import Database, Tolerance, Unknown, external
+from splitbrain import Adapter, Tolerance, Unknown, external
 
 SERVER = str(Path(__file__).with_name("server.py"))
 DESIGNS = (
@@ -39,7 +39,7 @@ class Client:
             return decode(connection.recv(1000))
 
 
-class Store(Database):
+class Store(Adapter):
     ports = (7000,)
 
     def commands(self, site):

@@ -5,7 +5,7 @@ import sys
 import time
 from pathlib import Path
 
-from splitbrain import Database, Group, Refused, external
+from splitbrain import Adapter, Group, Refused, external
 
 SERVER = [sys.executable, "-S", str(Path(__file__).with_name("server.py"))]
 
@@ -26,7 +26,7 @@ class Client:
         raise Refused("no primary")
 
 
-class Replicas(Database):
+class Replicas(Adapter):
     ports = (7000,)
     unknown = (json.JSONDecodeError,)
     starts_within = "2s"
@@ -69,7 +69,7 @@ class Late(Replicas):
 
 def declare(*arguments, kind=Replicas, **attributes):
     adapter = kind(*arguments, **attributes)
-    return external("lagging", "a lagging store", adapter, workloads=("read_write",), world="simulated", liveness="3s")
+    return external("lagging", "a lagging store", adapter, workloads=("read_write",), mode="simulated", liveness="3s")
 
 
 correct = declare()

@@ -5,7 +5,7 @@ import socket
 import sys
 from pathlib import Path
 
-from splitbrain import Database, external
+from splitbrain import Adapter, external
 
 
 def ask(site, *message):
@@ -28,7 +28,7 @@ class Client:
         pass
 
 
-class MajorityStore(Database):
+class MajorityStore(Adapter):
     ports = (7001,)
 
     def commands(self, site):
@@ -50,5 +50,5 @@ system = external(
     MajorityStore(),
     workloads=("read_write",),
     options={"flaw": ("none", "forgets", "five-keys", "three-servers"), "values": ("small",)},
-    world="simulated",
+    mode="simulated",
 )

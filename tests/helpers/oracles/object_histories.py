@@ -9,12 +9,12 @@ from collections.abc import Callable, Hashable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cache
 from random import Random
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from splitbrain.checkers import porcupine
 
-State: TypeAlias = Hashable
-Step: TypeAlias = "Callable[[Any, Call], tuple[Any, State]]"
+type State = Hashable
+type Step = Callable[[Any, Call], tuple[Any, State]]
 
 
 @dataclass(frozen=True)

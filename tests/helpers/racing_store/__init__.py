@@ -2,7 +2,7 @@
 
 import os
 
-from splitbrain import Database, Tolerance, external
+from splitbrain import Adapter, Tolerance, external
 
 
 class Client:
@@ -21,7 +21,7 @@ class Client:
         self.file.close()
 
 
-class Store(Database):
+class Store(Adapter):
     ports = (7000,)
 
     def commands(self, site):
@@ -37,7 +37,7 @@ system = external(
     Store(),
     workloads=("register",),
     servers=1,
-    world="simulated",
+    mode="simulated",
     tolerance=Tolerance(pause=1),
     options={"code": ("racy", "crashing", "mended", "twofold")},
     defaults={"keys": 1},

@@ -3,14 +3,13 @@
 from collections.abc import Callable, Mapping, Sequence
 from datetime import UTC, datetime
 from random import Random
-from typing import Any, Final, TypeAlias, TypeVar
+from typing import Any, Final
 
 from oracles.object_histories import Call, Options
 
 from recorders import notation_words as words
 
-Record: TypeAlias = dict[str, Any]
-T = TypeVar("T")
+type Record = dict[str, Any]
 
 UNITS: Final = {"ns": 1, "us": 10**3, "ms": 10**6, "s": 10**9}
 EPOCH: Final = 1_775_721_600 * 10**9
@@ -34,7 +33,7 @@ class Drawing:
         self.held_back = held_back
         self.elements: list[str] = []
 
-    def pick(self, element: str, options: Sequence[T], rare: int = 2) -> T:
+    def pick[T](self, element: str, options: Sequence[T], rare: int = 2) -> T:
         """One of the options; the first ones more often, the more so the greater `rare` is."""
         number = len(options)
         for _ in range(rare):
@@ -43,7 +42,7 @@ class Drawing:
         self.elements.append(f"{element}={chosen}")
         return chosen
 
-    def word(self, element: str, usual: Sequence[T], held_back: Sequence[T]) -> T:
+    def word[T](self, element: str, usual: Sequence[T], held_back: Sequence[T]) -> T:
         """A usual word, or now and then one that is held back, where these are asked for."""
         return self.pick(element, held_back if self.held_back and self.random.random() < 0.1 else usual)
 
@@ -274,7 +273,7 @@ class Notation:
         return begin | {self.returned: None if unanswered else self._when(call.returned)}
 
 
-Extra: TypeAlias = Callable[[Notation, int, Call], Any]
+type Extra = Callable[[Notation, int, Call], Any]
 
 EXTRAS: Final[Mapping[str, Extra]] = {
     "req_id": lambda _notation, number, _call: 9000 + number,

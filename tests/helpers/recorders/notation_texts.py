@@ -5,10 +5,10 @@ import io
 import json
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
-Record: TypeAlias = dict[str, Any]
-Say: TypeAlias = Callable[[Any], str]
+type Record = dict[str, Any]
+type Say = Callable[[Any], str]
 
 
 def lines(say: Say, records: Iterable[Record]) -> str:

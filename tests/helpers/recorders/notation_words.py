@@ -4,9 +4,9 @@ Nothing that reads histories is to copy the words held back: they show how it do
 """
 
 from collections.abc import Mapping, Sequence
-from typing import Final, TypeAlias
+from typing import Final
 
-Words: TypeAlias = Mapping[str, Sequence[str]]
+type Words = Mapping[str, Sequence[str]]
 
 
 def _split(**words: str) -> Words:

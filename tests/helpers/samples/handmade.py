@@ -1,7 +1,6 @@
 """Histories made by hand, as short as they can be written."""
 
 from collections.abc import Sequence
-from typing import TypeAlias
 
 import msgspec
 
@@ -14,7 +13,7 @@ from splitbrain.reports.model.record import Finding, Liveness, RunRecord
 
 MS = 1_000_000
 
-Step: TypeAlias = tuple[int, str, Value, Value, Outcome, int, int | None]
+type Step = tuple[int, str, Value, Value, Outcome, int, int | None]
 """process, f, input, output, outcome, invoked and completed in milliseconds (None: no completion was recorded)."""
 
 

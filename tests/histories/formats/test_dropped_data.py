@@ -43,7 +43,7 @@ def as_edn(rows):
     def form(name, value):
         return f":{name} " + (f":{value}" if name in ("type", "f") else "nil" if value is None else json.dumps(value))
 
-    return "\n".join("{" + ", ".join(map(form, each, each.values())) + "}" for each in events(rows))
+    return "\n".join("{" + ", ".join(map(form, each, each.values(), strict=False)) + "}" for each in events(rows))
 
 
 def as_csv(rows):

@@ -51,7 +51,7 @@ def generated(random: Random) -> list[dict]:
         start, end = origin + op["call"] * stretch, origin + op["return"] * stretch
         times = [{"start": start, "end": end}.get(field, end - start) for field in fields]
         row = {name: op[name] for name in ("client", "op", "key", "in", "out")}
-        row |= dict(zip(names, map(written, times, units, resolutions), strict=True))
+        row |= dict(zip(names, map(written, times, units, resolutions, strict=False), strict=True))
         if has_timeouts and random.random() < 0.05:
             row[names[1]] = random.choice((None, -1))
         rows.append(row)

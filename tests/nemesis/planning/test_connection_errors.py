@@ -46,7 +46,7 @@ def test_earlier_planners_and_other_networks_get_neither(options: dict[str, Any]
 
 def test_a_handwritten_schedule_is_kept_and_stored() -> None:
     schedule = (REJECTING, replace(REJECTING, unit=1, reject=False))
-    test = Test(system="etcd", world="simulated", seed=1, schedule=schedule)
+    test = Test(system="etcd", mode="simulated", seed=1, schedule=schedule)
     assert plan_of(test).faults == msgspec.convert(as_data(test), Test).schedule == schedule
     assert "reject" not in as_data(test)["schedule"][1]  # Run IDs of earlier releases are hashes of this data.
 

@@ -215,7 +215,7 @@ def test_old_messages_expose_a_proposer_that_counts_old_promises():
 @pytest.mark.parametrize("name", ["old-messages", "between-writes"])
 def test_real_processes_refuse_the_faults_of_the_simulator(name):
     with pytest.raises(sb.UsageError, match="needs the simulator"):
-        run("raft", world="local", faults=name)
+        run("raft", mode="real", faults=name)
 
 
 @pytest.mark.slow

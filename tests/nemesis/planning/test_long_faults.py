@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from splitbrain import Database, Group, Plan, Test, Tolerance, external
+from splitbrain import Adapter, Group, Plan, Test, Tolerance, external
 from splitbrain.bench.runner.preparation import plan_of
 from splitbrain.support.units import SECOND
 
@@ -15,7 +15,7 @@ SEEDS = range(0, 400, 5)
 """The other seeds have everyday faults."""
 
 
-class Shop(Database):
+class Shop(Adapter):
     groups = {  # noqa: RUF012
         "db": Group(1, port=1, clients=False),
         "api": Group(2, port=2, tolerance=Tolerance(pause=2)),
@@ -23,7 +23,7 @@ class Shop(Database):
     }
 
 
-class Cluster(Database):
+class Cluster(Adapter):
     groups = {"master": Group(1, port=1, clients=False), "gateway": Group(port=2)}  # noqa: RUF012
 
 

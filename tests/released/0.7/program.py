@@ -14,5 +14,5 @@ print(splitbrain.check(HERE / "histories/withdrawn-twice.jsonl", "ledger:account
 print(Scene(writes=2).leaves, Stalls(shortest=10**7, longest=10**8).only, Tolerance(kill=1, zeros=False, deploy=True).zeros)
 
 requests = [Request("write", "x", 1, at="1s", timeout="3s"), Request("read", "x")]
-result = splitbrain.run("paxos", workload="register", seed=3, faults="none", goal="linearizable", requests=requests)
+result = splitbrain.run("paxos", workload="register", seed=3, faults="none", fail_on="linearizable", requests=requests)
 print(result.grade, result.history.operations[-1].output)

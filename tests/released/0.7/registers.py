@@ -7,7 +7,7 @@ import json
 import sys
 from pathlib import Path
 
-from splitbrain import Database, Invocation, Site, Unknown, Value, external
+from splitbrain import Adapter, Invocation, Site, Unknown, Value, external
 
 
 class Client:
@@ -27,7 +27,7 @@ class Client:
         self.socket.close()
 
 
-class Registerd(Database):
+class Registerd(Adapter):
     ports = (7000,)
     unknown = (json.JSONDecodeError,)  # the connection has ended before the answer
     starts_within = "20s"
@@ -49,5 +49,5 @@ system = external(
     note="a majority of the replicas must be up and connected",
     workloads=("register",),
     failover=0,  # there is no leader
-    world="simulated",
+    mode="simulated",
 )

@@ -16,7 +16,7 @@ class Connection:
         self.error: OSError | None = None
         self.is_closed = False
 
-    def ask(self) -> "Connection":
+    def ask(self) -> Connection:
         if self.error:
             raise self.error
         return self

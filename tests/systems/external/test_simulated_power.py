@@ -50,7 +50,7 @@ def with_power_failures(system: str, arguments: str, installed: Installed, folde
     ]
     given = {"binaries": {settings.program: str(script)}, "servers": settings.servers, "time": 2 * (SECOND + apart)}
     given["options"] = dict(settings.options)
-    return run(system, workload="set", world="simulated", seed=seed, rate=20, schedule=schedule, trials=False, **given)
+    return run(system, workload="set", mode="simulated", seed=seed, rate=20, schedule=schedule, trials=False, **given)
 
 
 @pytest.mark.long_except("etcd")
@@ -74,7 +74,7 @@ def test_etcd_serves_without_a_server_that_finds_damage(installed: Installed) ->
     """Each damage may be harmless, so there are several."""
     installed("etcd")
     schedule = [Fault(family="corruption", on="n2", at=(1 + 2 * number) * SECOND, lasts="900ms") for number in range(5)]
-    result = run("etcd", workload="set", world="simulated", seed=1, rate=10, time="10s", schedule=schedule)
+    result = run("etcd", workload="set", mode="simulated", seed=1, rate=10, time="10s", schedule=schedule)
     assert result.grade == "valid", result.record.sentence
     assert result.record.liveness.met
     assert {(crash.node, crash.excuse) for crash in result.record.crashes} == {("n2", "corruption")}
@@ -90,6 +90,6 @@ def test_postgres_sees_the_errors_of_its_syncs_and_loses_nothing(installed: Inst
     recovers = Trigger(moment="point", type="> remove data/pg_dynshmem/mmap.#", after="300ms")
     waits = Fault(family="pause", on="n1", at=recovers, lasts="10ms")  # until the client has got its error
     given = {"schedule": [errors, waits], "time": "2s", "clients": 1, "beyond_tolerance": True}
-    result = run("postgres", tmp_path, workload="set", world="simulated", seed=1, **given)
+    result = run("postgres", tmp_path, workload="set", mode="simulated", seed=1, **given)
     assert result.grade == "valid", result.record.sentence
     assert "PANIC:  could not fdatasync file" in (tmp_path / "nodes" / "n1.log").read_text()

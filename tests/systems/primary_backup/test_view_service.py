@@ -36,7 +36,7 @@ class Pinger:
             for server, view, synced in alive:
                 self.ping(server, view, synced)
 
-    def settled(self) -> "Pinger":
+    def settled(self) -> Pinger:
         """View 2 (s1, s2), acknowledged and synced."""
         self.ping(S1, 0)
         self.ping(S1, 1)

@@ -58,7 +58,7 @@ def test_threads_give_the_same_run_each_time_and_end_with_it() -> None:
 @pytest.mark.parametrize("world", ["simulated", LOCAL])
 @pytest.mark.parametrize("name", ["late", "udp", "families"])
 def test_no_operation_comes_before_the_service_is_ready(name: str, world: str) -> None:
-    result = run_service(name, world=world, operations=20, timeout=20 * 10**9)
+    result = run_service(name, mode=world, operations=20, timeout=20 * 10**9)
     assert result
     assert {each.outcome for each in result.history.operations} == {"ok"}
 

@@ -94,7 +94,7 @@ def test_the_default_timeout_leaves_room_for_retries() -> None:
     assert store("kvd", port=7000, client=PROCESS, defaults={"timeout": SECOND}).defaults["timeout"] == SECOND
 
 
-def lab_client(body: str) -> "closing[Client]":
+def lab_client(body: str) -> closing[Client]:
     lab = CourseLab(framework=("host/*",))
     client = Client(PROCESS, dial=None)
     client.connection = store("kvd", port=7000, client=scripted(body), lab=lab).database.connect(site_of())

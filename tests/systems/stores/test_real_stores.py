@@ -108,7 +108,7 @@ def test_memcached_passes() -> None:
 
 def test_the_same_declaration_runs_in_real_time() -> None:
     require("redis-server")
-    result = run("declared_stores:redis_replicas", world="local", faults="none", operations=50)
+    result = run("declared_stores:redis_replicas", mode="real", faults="none", operations=50)
     assert result, result.record.sentence
 
 

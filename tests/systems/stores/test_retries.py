@@ -169,7 +169,7 @@ def test_connection_resets_reveal_missing_deduplication(
 @pytest.mark.parametrize("loss", ["closes", "hangs"])
 @pytest.mark.parametrize("world", [pytest.param("simulated", marks=needs_tracer), "local"])
 def test_a_retry_fits_into_the_timeout(run_store: Run, world: str, loss: str) -> None:
-    result = run_store(RETRYING, f"deduplicates {loss}", world=world, faults="none", operations=20)
+    result = run_store(RETRYING, f"deduplicates {loss}", mode=world, faults="none", operations=20)
     assert result.grade == "valid"
     assert {op.outcome for op in result.history.operations} == {"ok"}
 

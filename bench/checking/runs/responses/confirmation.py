@@ -25,7 +25,7 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from math import inf
-from typing import Final, TypeVar
+from typing import Final
 
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
@@ -33,8 +33,6 @@ from splitbrain.systems.database import READS
 from splitbrain.systems.stores.exchange import Exchange
 
 from .forms import Form, form_of
-
-T = TypeVar("T")
 
 CLEAR_MAJORITY: Final = 2 / 3
 LARGE_SAMPLE: Final = 10
@@ -312,7 +310,7 @@ def _may_be_status_code(same_form: Sequence[_Sample], position: int) -> bool:
     return any(sequence != sorted(sequence) for sequence in sequences)
 
 
-def _group_by(items: Iterable[T], key: Callable[[T], Hashable]) -> Iterable[list[T]]:
+def _group_by[T](items: Iterable[T], key: Callable[[T], Hashable]) -> Iterable[list[T]]:
     groups: defaultdict[Hashable, list[T]] = defaultdict(list)
     for item in items:
         groups[key(item)].append(item)

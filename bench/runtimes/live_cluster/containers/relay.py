@@ -63,7 +63,7 @@ class Relay:
         try:
             self._sink.write(HEADER.pack(number, len(data)) + data)
             self._sink.flush()
-        except OSError, ValueError:  # the other end is gone
+        except (OSError, ValueError):  # the other end is gone
             if waiting := self._queues.get(number):
                 waiting.put(b"")
 

@@ -19,7 +19,7 @@ from contextlib import suppress
 from functools import partial
 from itertools import count
 from multiprocessing.connection import Connection
-from typing import Any, Final, NamedTuple, Protocol, TypeVar
+from typing import Any, Final, NamedTuple, Protocol
 
 import cloudpickle  # type: ignore[import-untyped]
 
@@ -31,8 +31,6 @@ from . import worker
 from .pipe import MessagePipe
 from .session import SHARES_MEMORY_ADVICE, Session
 from .worker import Call, Interrupt, Raised, WorkerCode, WorkerLocation
-
-T = TypeVar("T")
 
 GRACE_SECONDS: Final = 10.0
 """The seconds by which a call may exceed the operation timeout before its worker is killed."""
@@ -211,7 +209,7 @@ class Caller:
         self._pickled: dict[Callable[..., Any], tuple[Site, bytes]] = {}
         """Caches each function's last single-site call, because pickling a site is slower than many calls."""
 
-    def __call__(self, function: Callable[..., T], *sites: Site | list[Site]) -> T:
+    def __call__[T](self, function: Callable[..., T], *sites: Site | list[Site]) -> T:
         """Return `function(adapter, *sites)`, computed in the worker. A `Site` describes one server.
 
         Re-raises its errors, as Refused or Unknown if the adapter declares them so. Raises OSError if it hangs.

@@ -6,14 +6,11 @@ import socket
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Generic, TypeVar
 
 from .pipe import MessagePipe
 
-T = TypeVar("T")
 
-
-class Mailbox(Generic[T]):
+class Mailbox[T]:
     """A queue of events. Any thread may `put`; all else is for the thread that waits."""
 
     def __init__(self) -> None:

@@ -13,7 +13,7 @@ import time
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, TypeAlias, cast
+from typing import Final, NamedTuple, Protocol, cast
 
 from splitbrain.errors import ContractError
 from splitbrain.histories.event import Invocation
@@ -34,11 +34,9 @@ from splitbrain.systems.database import (
 )
 from splitbrain.systems.large_values import small_value, with_large_values
 from splitbrain.systems.stores.exchange import Exchange
+lazy from splitbrain.systems.stores.client import StoreClient
 
 from ...file_limit import out_of_files
-
-if TYPE_CHECKING:
-    from splitbrain.systems.stores.client import StoreClient
 
 RECONNECT_DELAY_SECONDS: Final = 0.05
 """Seconds that a client sleeps after failing to reach a server, so that it does not use up the run's operations."""
@@ -46,7 +44,7 @@ SHARES_MEMORY_ADVICE: Final = (
     "clients run in separate processes; to run them in Splitbrain's process, set `shares_memory = True` in the adapter"
 )
 
-Result: TypeAlias = tuple[Outcome, Value, str | None]
+type Result = tuple[Outcome, Value, str | None]
 """The outcome of an operation, its output and its error."""
 
 

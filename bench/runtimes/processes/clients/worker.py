@@ -26,17 +26,17 @@ from dataclasses import replace
 from errno import ETIMEDOUT
 from functools import lru_cache
 from multiprocessing.connection import Connection as Line
-from typing import Any, Final, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple
 
 from tblib import Traceback
 
 from splitbrain.errors import BenchError, ContractError, SplitbrainError
 from splitbrain.histories.event import Invocation, with_pause
 from splitbrain.histories.operation import Outcome, Value
-from splitbrain.support.loading import resolve
 from splitbrain.systems import database as databases
 from splitbrain.systems.database import Adapter, Site
 from splitbrain.systems.stores.exchange import Exchange
+lazy from splitbrain.systems.running.settings import tls_context
 
 from ..networks.namespaces import enter
 from ..workspace import die_with
@@ -44,6 +44,7 @@ from .abandonment import has_leftovers, interrupt, on_interrupt
 from .openssl import draw_from_kernel
 from .pipe import LineReader
 from .session import Connector, ProgramExited, Session
+lazy from ..shims.interceptor import intercept_own_connects
 
 EXIT_GRACE_SECONDS: Final = 0.5
 """Seconds that workers have to close their connections at the end of a run."""
@@ -67,12 +68,12 @@ class WorkerLocation(NamedTuple):
     """Its address under the tracer."""
 
 
-OperationRequest: TypeAlias = tuple[tuple[Any, ...], Site | None, bool]
+type OperationRequest = tuple[tuple[Any, ...], Site | None, bool]
 """An operation request: the `Invocation` fields, the site if it has changed, and whether to reconnect.
 
 Requests and responses are plain tuples, because pickling a class takes longer than pickling all their values.
 """
-OperationResponse: TypeAlias = tuple[Outcome, Value, str | None, str, tuple[int, int], tuple[Exchange, ...], bool]
+type OperationResponse = tuple[Outcome, Value, str | None, str, tuple[int, int], tuple[Exchange, ...], bool]
 """(outcome, output, error, server name, (start time, end time), raw exchanges of a `store()` client, is aborted)"""
 
 
@@ -223,8 +224,6 @@ def enter_network(location: WorkerLocation) -> None:
             _ask_tracer_to_move(location.address)
             draw_from_kernel()  # Makes OpenSSL's random numbers deterministic.
         if location.interceptor:
-            from ..shims.interceptor import intercept_own_connects  # The simulator does without it.
-
             intercept_own_connects(location.interceptor)
     except OSError as error:
         raise BenchError(f"a client cannot enter its network: {error.strerror}") from None
@@ -263,7 +262,7 @@ def _unpacked(site: Site) -> Site:
     """Rebuild the TLS context, which `packed` drops because it cannot be pickled."""
     if site.settings.get("tls", "off") == "off":
         return site
-    return replace(site, tls=resolve("splitbrain.systems.running.settings:tls_context")(site.settings))
+    return replace(site, tls=tls_context(site.settings))
 
 
 def _fork(

@@ -6,11 +6,9 @@ The server may be on a machine that is not trusted, so frames are decoded only i
 import select
 import struct
 from collections import deque
-from typing import Any, Final, Generic, Protocol, TypeVar
+from typing import Any, Final, Protocol
 
 import msgspec
-
-T = TypeVar("T")
 
 _LENGTH: Final = struct.Struct(">I")
 MAX_READ_BYTES: Final = 1 << 16
@@ -39,7 +37,7 @@ class SocketLike(Protocol):
     def close(self) -> None: ...
 
 
-class Channel(Generic[T]):
+class Channel[T]:
     """One end of a channel. Incoming frames are decoded, in order, as `frame_type`."""
 
     def __init__(self, end: SocketLike, frame_type: Any) -> None:

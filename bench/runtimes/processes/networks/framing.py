@@ -42,7 +42,7 @@ class Incoming(asyncio.Protocol):
     """A connection to node `dst`. Each message is given to `deliver` with the name of the node that it is from."""
 
     def __init__(
-        self, dst: str, deliver: Callable[[str, bytes], None], connections: "set[Incoming]", secret: bytes
+        self, dst: str, deliver: Callable[[str, bytes], None], connections: set[Incoming], secret: bytes
     ) -> None:
         self._dst = dst
         self._secret = secret

@@ -25,7 +25,7 @@ class Segment:
         self._data_offset = _TCP + (offset >> 4) * 4
         self.data = frame[self._data_offset : _IP + int.from_bytes(frame[_IP_LENGTH : _IP_LENGTH + 2])]
 
-    def part(self, start: int, stop: int) -> "Segment":
+    def part(self, start: int, stop: int) -> Segment:
         """The segment with a slice of its data. An empty slice is a bare acknowledgement."""
         frame = bytearray(self.frame[: self._data_offset] + self.data[start:stop])
         frame[_TCP_FLAGS] = self.flags if start < stop == len(self.data) else ACK  # Only the last part keeps a FIN.

@@ -8,6 +8,9 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import BinaryIO, Final
 
+lazy from elftools.common.exceptions import ELFError
+lazy from elftools.elf.elffile import ELFFile
+
 from splitbrain.errors import UsageError
 
 _MAX_INTERPRETER_DEPTH: Final = 8
@@ -54,10 +57,6 @@ def _interpreter_of_script(file: BinaryIO) -> str:
 
 
 def _why_binary_is_unsupported(path: Path, file: BinaryIO) -> str:
-    # Remote hosts import this module, but need not have pyelftools.
-    from elftools.common.exceptions import ELFError
-    from elftools.elf.elffile import ELFFile
-
     with open(sys.executable, "rb") as own:
         python = ELFFile(own)
     try:

@@ -15,7 +15,7 @@ from errno import EIO
 from itertools import count
 from os import chdir, getcwd  # these, not what answers to nodes
 from string import ascii_lowercase, digits
-from typing import TYPE_CHECKING, Any, Final, Protocol
+from typing import Any, Final, Protocol
 
 from splitbrain.systems.node import Context
 from splitbrain.systems.temporary import TemporaryDirectory
@@ -23,9 +23,7 @@ from splitbrain.systems.temporary import TemporaryDirectory
 from .addresses import Addresses
 from .assertion_file import AssertionFile
 from .interpreter import Interpreter
-
-if TYPE_CHECKING:
-    from .files import Files
+lazy from .files import Files
 
 INITIAL_UPTIME_NS: Final = 100_000 * 10**9
 """The monotonic clock at the start of a run (nanoseconds). Programs assume that it is far from 0."""
@@ -208,7 +206,7 @@ class Machine:
         self._disk().log_writes()
         self._release_outputs().storage.sync()
 
-    def _disk(self) -> "Files":
+    def _disk(self) -> Files:
         if self.dead or self.files is None:
             raise OSError(EIO, "Input/output error")
         return self.files

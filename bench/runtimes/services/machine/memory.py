@@ -44,7 +44,7 @@ def _coroutine_locals(coroutine: Any, own: frozenset[str]) -> Iterator[Mapping[s
         coroutine = coroutine.cr_await
 
 
-_OMITTED: Final = object()
+_OMITTED: Final = sentinel("_OMITTED")
 
 
 def _copy(value: Any, own: frozenset[str], seen: set[int], ancestors: tuple[int, ...]) -> object:

@@ -31,14 +31,12 @@ from socket import (
     SOCK_STREAM,
     SOL_SOCKET,
 )
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import Any, Final
 
 from splitbrain.systems.services.segments import Data, Fin, Rst, Segment, SynAck, WindowUpdate
 
-if TYPE_CHECKING:
-    from .network import Network
+lazy from .network import Network
 
-T = TypeVar("T")
 Ready = dict[int, tuple[SelectorKey, int]]
 """A selector's ready files by descriptor, in the form that `select` returns."""
 
@@ -73,7 +71,7 @@ class Endpoint:
     unread: Callable[[], int]
     is_pipe = inheritable = False
 
-    def __init__(self, network: "Network", family: int) -> None:
+    def __init__(self, network: Network, family: int) -> None:
         self.network = network
         self.family = family
         self.ready = 0
@@ -121,7 +119,7 @@ class Endpoint:
             else:
                 self.watches.append(watch)
 
-    def retry(self, event: int, call: Callable[[], T], timeout: float | None = None, flags: int = 0) -> T:
+    def retry[T](self, event: int, call: Callable[[], T], timeout: float | None = None, flags: int = 0) -> T:
         """Return `call()`. While it would block, wait for `event` (READ or WRITE) and call it again.
 
         `timeout` is the socket's `settimeout` in seconds. Without one, a non-blocking call raises instead of waiting.
@@ -180,7 +178,7 @@ class Endpoint:
         """As the system call."""
         raise os_error(EOPNOTSUPP)
 
-    def accept(self) -> "Stream":
+    def accept(self) -> Stream:
         """Remove and return the oldest pending connection."""
         raise os_error(EOPNOTSUPP)
 
@@ -211,7 +209,7 @@ class Stream(Endpoint):
 
     kind = SOCK_STREAM
 
-    def __init__(self, network: "Network", family: int, name: str = "") -> None:
+    def __init__(self, network: Network, family: int, name: str = "") -> None:
         super().__init__(network, family)
         self.name = name
         """The connection's name, or "" for a connection within one node."""
@@ -264,7 +262,7 @@ class Stream(Endpoint):
             self.accept_queue = deque()
             self.set_ready(0)
 
-    def accept(self) -> "Stream":
+    def accept(self) -> Stream:
         if self.accept_queue is None:
             raise os_error(EINVAL)
         if not self.accept_queue:
@@ -402,7 +400,7 @@ class Stream(Endpoint):
 
     # Calls from the network
 
-    def arrive(self, stream: "Stream") -> None:
+    def arrive(self, stream: Stream) -> None:
         """Add an incoming connection to the accept queue."""
         assert self.accept_queue is not None
         stream.options = self.options.copy()
@@ -457,7 +455,7 @@ class DatagramEndpoint(Endpoint):
 
     kind = SOCK_DGRAM
 
-    def __init__(self, network: "Network", family: int) -> None:
+    def __init__(self, network: Network, family: int) -> None:
         super().__init__(network, family)
         self.ready = WRITE
         self._received: deque[tuple[bytes, Any]] = deque()

@@ -303,13 +303,13 @@ class ScandirIterator:
         with REAL_SCANDIR(path) as entries:
             self._entries = iter(sorted(entries, key=lambda entry: _order(entry.name)))
 
-    def __iter__(self) -> "ScandirIterator":
+    def __iter__(self) -> ScandirIterator:
         return self
 
     def __next__(self) -> os.DirEntry[Any]:
         return next(self._entries)
 
-    def __enter__(self) -> "ScandirIterator":
+    def __enter__(self) -> ScandirIterator:
         return self
 
     def __exit__(self, *_: object) -> None:

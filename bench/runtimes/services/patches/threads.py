@@ -65,7 +65,7 @@ def _acquire_semaphore(machine: Machine, semaphore: Any, block: bool = True, tim
 
 
 def _is_unowned(lock: Any) -> bool:
-    return repr(lock).startswith("<unlocked")  # a reentrant lock has no method for this before Python 3.14
+    return not lock.locked()
 
 
 def _new_semaphore(machine: Machine, semaphore: Any, *args: Any, ctx: Any) -> None:

@@ -1,10 +1,10 @@
 # The module has these names only on supported platforms. Times are nanoseconds.
 from collections.abc import Callable
-from typing import NoReturn, Protocol, TypeAlias, final, type_check_only
+from typing import NoReturn, Protocol, final, type_check_only
 
-Reply: TypeAlias = tuple[int, int, int, int, bool, bool, bool, int, bytes, bytes]
+type Reply = tuple[int, int, int, int, bool, bool, bool, int, bytes, bytes]
 """The fields of `Reply` in server.hpp: time, next, status, slice end, three flags, bug signal, output and warnings."""
-End: TypeAlias = tuple[int, int, int, int, int, int | None]
+type End = tuple[int, int, int, int, int, int | None]
 """A connection end: its number, host, port, descriptor (which the loop takes over), wire and machine."""
 
 def serve() -> NoReturn:

@@ -66,7 +66,7 @@ class LineRecording:
         default_factory=lambda: {"key": MAX_KEY_HITS, "restart": MAX_RESTART_HITS, "context": MAX_CONTEXT_HITS}
     )
 
-    def recorder(self, server: str, locate: Callable[[Path], Path], connection_of: Callable[[int], int]) -> "Recorder":
+    def recorder(self, server: str, locate: Callable[[Path], Path], connection_of: Callable[[int], int]) -> Recorder:
         return Recorder(self, server, locate, connection_of)
 
 

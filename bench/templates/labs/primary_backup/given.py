@@ -66,7 +66,7 @@ class Pinger(ClientNode):
             me = Incarnation(ctx.id, epoch)
             ctx.send(VIEW_SERVICE, Ping(me, view, synced, self.heard))
 
-    def on_ViewReply(self, ctx: Context, src: str, msg: "ViewReply") -> None:
+    def on_ViewReply(self, ctx: Context, src: str, msg: ViewReply) -> None:
         self.heard, view = msg.time, msg.view
         members = [m and (m.node, m.epoch) for m in (view.primary, view.backup)]
         ctx.complete(self.op, "ok", (view.number, *members))

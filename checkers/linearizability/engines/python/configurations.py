@@ -23,12 +23,11 @@ A register's operation n reads the value `a[n]` and writes `b[n]`. DIFFERS is a 
 
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from copy import copy
-from typing import TypeAlias
 
 from ..columns import CAS, DIFFERS, NEVER, NOWHERE, READ, WRITE, RegisterColumns, TableColumns, Times
 from ..search_result import PruningRule
 
-Columns: TypeAlias = RegisterColumns | TableColumns
+type Columns = RegisterColumns | TableColumns
 
 
 def ordered_events(times: Times) -> list[int]:
@@ -38,7 +37,7 @@ def ordered_events(times: Times) -> list[int]:
     return [~operation if returns else operation for _, returns, operation in sorted(keyed)]
 
 
-Trail: TypeAlias = "tuple[Trail, int] | None"
+type Trail = tuple[Trail, int] | None
 """A linearization as a linked list: (earlier operations, last operation)."""
 
 
@@ -51,10 +50,10 @@ def trail_to_list(trail: Trail) -> list[int]:
     return order[::-1]
 
 
-Configuration: TypeAlias = tuple[int, int, tuple[int, ...], Trail]
+type Configuration = tuple[int, int, tuple[int, ...], Trail]
 """(state, mask of linearized operations, number used from each pending class, trail)."""
 
-Choice: TypeAlias = int
+type Choice = int
 """The number of an open operation, or `~c` for the pending class c."""
 
 
@@ -125,7 +124,7 @@ class Window:
                 self.members[number].append(event)
         self.available = [0] * len(self.members)
 
-    def rewound_copy(self) -> "Window":
+    def rewound_copy(self) -> Window:
         """Return an independent window on the same operations, positioned before the first event."""
         other = copy(self)
         other.open, other.open_pure, other.available = {}, {}, [0] * len(self.members)

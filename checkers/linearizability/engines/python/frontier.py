@@ -23,7 +23,7 @@ from collections.abc import Iterator, Sequence
 from heapq import heappop, heappush
 from itertools import count
 from operator import add
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, NamedTuple
 
 from ..columns import NEVER, NOWHERE, WRITE, RegisterColumns
 from ..meter import LimitReachedError, Limits, Meter, StopReason
@@ -32,7 +32,7 @@ from .configurations import ordered_events
 
 CONFIGURATION_BYTES: Final = 1000
 
-_Trail: TypeAlias = "tuple[_Trail, int, int] | None"
+type _Trail = tuple[_Trail, int, int] | None
 """The earlier updates, and the position and the operation of the last one."""
 
 
@@ -56,7 +56,7 @@ class _Configuration(NamedTuple):
     """For each counter, the number of timed-out updates that took effect."""
     trail: _Trail
 
-    def without(self, operation: int) -> "_Configuration":
+    def without(self, operation: int) -> _Configuration:
         return self._replace(satisfied=self.satisfied - {operation}, applied=self.applied - {operation})
 
 
@@ -109,7 +109,7 @@ class _Search:
         returns = self.columns.times.return_
         if returns[operation] == NEVER:
             if increments := self.increments.get(operation):
-                self.supply = tuple(map(add, self.supply, increments))
+                self.supply = tuple(map(add, self.supply, increments, strict=False))
                 self.timed_out.setdefault(increments.index(1), operation)  # Its lowest counter is that of its class.
         elif self.columns.is_pure(operation):
             self.reads.add(operation)
@@ -158,7 +158,7 @@ class _Search:
             applied, used = current.applied, current.used
             # A timed-out update is available only if enough of them have been called. An open one is used once.
             if operation in self.increments:
-                used = tuple(map(add, used, self.increments[operation]))
+                used = tuple(map(add, used, self.increments[operation], strict=False))
                 if _excess(used, self.supply):
                     continue
             else:
@@ -202,7 +202,7 @@ class _Search:
         if self.is_relaxed and len(mergeable) >= self.width:
             self.is_exact = False
             _, most_similar = min(mergeable)
-            stored[most_similar] = new._replace(used=tuple(map(min, new.used, stored[most_similar].used)))
+            stored[most_similar] = new._replace(used=tuple(map(min, new.used, stored[most_similar].used, strict=False)))
             return stored[most_similar]
         stored.append(new)
         return new

@@ -16,7 +16,7 @@ NO_TIME: Final = 2**63 - 1
 """The return time of a pending operation."""
 
 
-def ranked(columns: RegisterColumns, meter: Meter) -> tuple[RegisterColumns, "array[int]"]:
+def ranked(columns: RegisterColumns, meter: Meter) -> tuple[RegisterColumns, array[int]]:
     """Sort operations by call, and replace timestamps with positions. Also return their original numbers.
 
     At equal times, calls come before returns, so intervals that only touch are concurrent. Raise ValueError if an

@@ -182,7 +182,7 @@ class Repair:
                 plan.hurries = True
         self._rewind(position)
 
-    def _propose_delay(self, operation: int, target_call: int) -> "_Change | None":
+    def _propose_delay(self, operation: int, target_call: int) -> _Change | None:
         """Propose delaying the operation if it would help the target, but was taken before the target's call."""
         if self.columns.is_pure(operation) or not self._is_taken(operation):
             return None
@@ -193,7 +193,7 @@ class Repair:
             return None
         return self._taken[step].position, step, step + 1
 
-    def _propose_earlier_value(self, target: int) -> "_Change | None":
+    def _propose_earlier_value(self, target: int) -> _Change | None:
         """Propose a change if the register held the target's expected value earlier.
 
         If it did so after the target's call, the target, a compare-and-set, can hurry. Otherwise, the operations that

@@ -18,14 +18,13 @@ Operation n reads the value `a[n]` and writes `b[n]`. A *pending* one has an unk
 
 from collections.abc import Iterator
 from itertools import islice
-from typing import TypeAlias
 
 from ..columns import CAS, DIFFERS, NEVER, READ, WRITE, RegisterColumns
 from ..meter import Meter
 
 _NO_OPERATION = -1
 
-Zone: TypeAlias = tuple[int, bool, int, int, int, int]
+type Zone = tuple[int, bool, int, int, int, int]
 """A block's (start, is forward, first return, first writer, last call, first value). At equal starts, backward blocks
 sort first, because they start with a call.
 """

@@ -54,7 +54,7 @@ class Block(Struct, frozen=True):
     last: float
 
     @classmethod
-    def of(cls, operations: Iterable[Operation], first: float = inf) -> "Block":
+    def of(cls, operations: Iterable[Operation], first: float = inf) -> Block:
         """Create a block from ordered operations. It begins no later than `first`."""
         ordered = tuple(operations)
         return cls(ordered, min(first, min(map(end_of, ordered))), max(map(call_of, ordered)))

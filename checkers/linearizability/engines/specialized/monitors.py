@@ -27,7 +27,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from heapq import heappop, heappush
 from itertools import accumulate, groupby
 from operator import itemgetter
-from typing import Any, TypeAlias
+from typing import Any
 
 from msgspec import Struct
 
@@ -59,7 +59,7 @@ class Part(Struct, frozen=True):
         return (*(operation for element in self.elements for operation in element.operations), *self.empties)
 
 
-Monitor: TypeAlias = Callable[[Part], list[Operation] | Part]
+type Monitor = Callable[[Part], list[Operation] | Part]
 """Returns a linearization, or a non-linearizable subset. No operation may precede its value's push or follow its pop.
 """
 
@@ -184,7 +184,7 @@ def queue(part: Part) -> list[Operation] | Part:
     return timeline.order()
 
 
-_Window: TypeAlias = tuple[int, int]
+type _Window = tuple[int, int]
 """The first and the last instant at which an operation can take effect."""
 
 

@@ -17,7 +17,6 @@ from bisect import bisect_left
 from collections.abc import Hashable, Iterator, Sequence
 from heapq import heappop, heappush
 from math import inf
-from typing import TypeAlias
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -42,7 +41,7 @@ def decide(model: Model, operations: Sequence[Operation]) -> Solution:
     return placement if isinstance(placement, Conflict) else _order(*placement)
 
 
-Pairing: TypeAlias = tuple[Sequence[Item], Sequence[Operation], Sequence[float]]
+type Pairing = tuple[Sequence[Item], Sequence[Operation], Sequence[float]]
 """The items, the empty responses, and the gap chosen for each empty response."""
 
 

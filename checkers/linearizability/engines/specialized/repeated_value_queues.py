@@ -27,7 +27,7 @@ from .drain_order import initial_and_turns
 from .group_order import end_of
 from .used_operations import Used
 
-ANYTHING: Final = object()
+ANYTHING: Final = sentinel("ANYTHING")
 """The value of a pending dequeue, which matches any enqueue."""
 
 STATE_BYTES: Final = 600

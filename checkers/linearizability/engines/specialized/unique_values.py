@@ -9,7 +9,7 @@ the container empty. A *monitor* takes a part, and returns a linearization or a 
 from bisect import bisect_left
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from functools import partial
-from typing import Final, TypeAlias
+from typing import Final
 
 from msgspec.structs import replace
 
@@ -95,7 +95,7 @@ def _by_value(operations: Sequence[Operation]) -> Part | Conflict:
     return Part([each for each in elements.values() if each.pop or each.peeks or each.push.outcome == "ok"], empties)
 
 
-_Deadlines: TypeAlias = Mapping[int, int]
+type _Deadlines = Mapping[int, int]
 """`{7: 2}`: the value that operation 7 pushed may be taken by one of the timed-out pops 0, 1 and 2, in call order."""
 
 

@@ -13,7 +13,7 @@ class Used(NamedTuple):
     first: int
     others: int
 
-    def with_index(self, index: int) -> "Used":
+    def with_index(self, index: int) -> Used:
         """Return the set with one more index."""
         first = self.first
         others = self.others | 1 << (index - self.first)

@@ -15,7 +15,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import accumulate
 from pathlib import PurePath
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from splitbrain.nemesis.family import KILLS
 from splitbrain.support.units import MILLISECOND
@@ -29,9 +29,7 @@ from ..faults import FaultEnd, InjectedFault
 from ..refs import Ref
 from .activities import Activity, activities_of
 from .windows import MARGIN_NS
-
-if TYPE_CHECKING:
-    from ..observed import ExternalTimeline
+lazy from ..observed import ExternalTimeline
 
 SLICE_NS: Final = 2 * MILLISECOND
 """A suspension has the time at which the server's time slice ended, up to this long after its step."""
@@ -75,7 +73,7 @@ class _Position(NamedTuple):
 class Attribution:
     """Indexes the servers' activities (activities.py), so that `executed` can look up the lines of any event."""
 
-    def __init__(self, observed: "ExternalTimeline") -> None:
+    def __init__(self, observed: ExternalTimeline) -> None:
         self.activities: list[Activity] = []
         self._observed = observed
         self._messages = observed.network.messages

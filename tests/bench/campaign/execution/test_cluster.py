@@ -74,7 +74,7 @@ def test_remote_runs_return_their_saved_files(address: str) -> None:
 @pytest.mark.long
 def test_crash_point_search_is_the_same_on_a_cluster_and_locally(address: str) -> None:
     store = Path(__file__).parents[3] / "helpers" / "compacting_store" / "__init__.py"
-    campaign = ["campaign", str(store), "--world", "simulated", "--seeds", "3", "--time", "5s", "--clients", "1"]
+    campaign = ["campaign", str(store), "--mode", "simulated", "--seeds", "3", "--time", "5s", "--clients", "1"]
 
     def tried(*options: str) -> list[list[str]]:
         assert main.run([*campaign, "--seed", "1", "--name", "night", *options]) in (0, 2)

@@ -110,5 +110,5 @@ def test_a_file_that_is_gone_is_ignored(tmp_path: Path) -> None:
 
 
 def test_servers_in_other_processes_are_refused(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main.run(["run", "raft", "--world", "local", "--coverage"]) == BAD_INPUT
+    assert main.run(["run", "raft", "--mode", "real", "--coverage"]) == BAD_INPUT
     assert "--coverage needs a Python system in simulated mode" in capsys.readouterr().err

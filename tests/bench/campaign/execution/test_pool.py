@@ -83,7 +83,7 @@ def test_interrupt_during_worker_startup_is_not_a_crash(monkeypatch: pytest.Monk
 
 
 def test_tests_in_real_time_run_alone() -> None:
-    simulated, local = Test(system="ping_pong", seed=1), Test(system="ping_pong", seed=1, world="local")
+    simulated, local = Test(system="ping_pong", seed=1), Test(system="ping_pong", seed=1, mode="real")
     with Pool(2) as pool:
         assert pool.can_start(Job(test=local))
         pool.begin(Job(test=simulated))

@@ -165,7 +165,7 @@ def test_a_violation_joins_a_group_only_if_its_run_had_the_required_faults(fault
 
 
 def test_a_group_has_its_failure_rate_and_real_time_runs_are_not_shrunk(tmp_path: Path) -> None:
-    tests = [Test("raft", servers=servers, world="local") for servers in (3, 5, 7)]
+    tests = [Test("raft", servers=servers, mode="real") for servers in (3, 5, 7)]
     plan = CampaignPlan(tests=tuple(Job(test=test) for test in tests), seeds=1)
     night = CampaignRun(tmp_path, CampaignMetadata(plan=plan, provenance={}), FailureDatabase())
     tally = night.tally

@@ -64,7 +64,7 @@ def test_the_easiest_examples_are_kept() -> None:
 
 def test_a_run_that_can_be_shrunk_is_a_better_example_than_one_in_real_time() -> None:
     tally = Tally()
-    tally.add(replace(row(0, operations=5), world="local", directory="38da9ea0bfd1"))
+    tally.add(replace(row(0, operations=5), mode="real", directory="38da9ea0bfd1"))
     tally.add(row(1, operations=500))
     assert [group.examples[0].seed for group in tally.sorted()] == [1]
 

@@ -29,7 +29,7 @@ WORK = {
 
 
 def etcd(**options):
-    return Test("etcd", world="simulated", **options)
+    return Test("etcd", mode="simulated", **options)
 
 
 def passed(job):

@@ -66,7 +66,7 @@ class Scripted:
     def __init__(self, script: Script, begun: list[Job]) -> None:
         self.script, self._begun, self.busy = script, begun, False
 
-    def __enter__(self) -> "Scripted":
+    def __enter__(self) -> Scripted:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -172,7 +172,7 @@ def unconfirmed(test: Test) -> str:
     return "?" if test.seed >= FIRST_SEED else "."
 
 
-REAL_TIME = "raft --world local"
+REAL_TIME = "raft --mode real"
 NEW, STILL, OPEN, GONE = (1, {"new": 1}), (1, {"still there": 1}), (1, {"not seen": 1}), (0, {"gone": 1})
 
 
@@ -293,7 +293,7 @@ def test_the_variations_of_an_example_decide_on_its_fix(run_nightly: NightlyCamp
 )
 def test_weaker_tests_do_not_resolve_a_failure(run_nightly: NightlyCampaigns, options: str, letter: str) -> None:
     run_nightly(failing_on_seed(0), 10, REAL_TIME)
-    options += " --world local"
+    options += " --mode real"
     assert run_nightly(lambda test: letter if test.seed >= 10 else ".", 200, options)[1]["not seen"] == 1
     assert run_nightly(failing_on_seed(0), 1, options) == STILL
 
@@ -375,7 +375,7 @@ def test_the_current_test_replaces_an_example_that_cannot_run(run_nightly: Night
 
 @pytest.mark.slow
 def test_a_real_time_failure_is_rerun_once_and_resolved_by_passes(run_nightly: NightlyCampaigns) -> None:
-    options = "raft --world local --seed 0"
+    options = "raft --mode real --seed 0"
     run_nightly(failing_on_seed(0), 2, options)
     assert [run_nightly(".", 20, options), run_nightly(".", 20, options)] == [OPEN, GONE]
     assert len(run_nightly.begun) == 21
@@ -391,7 +391,7 @@ def test_no_pass_counts_without_what_the_failure_needs(run_nightly: NightlyCampa
 
 @pytest.mark.slow
 def test_a_crash_point_example_must_reach_its_crash_point(run_nightly: NightlyCampaigns) -> None:
-    options = "compacting_store:system --world simulated"
+    options = "compacting_store:system --mode simulated"
 
     def fails_at(site: str) -> Script:
         return lambda test: (
@@ -410,7 +410,7 @@ def test_a_crash_point_example_keeps_the_large_values_that_the_search_chose(run_
     def script(test: Test) -> str:
         return "x a" if test.plan and test.plan.aim and test.plan.aim.enlarges_values and test.options else ". b"
 
-    options = "etcd --world simulated --faults kill,power"  # Walks and stalls would leave few aimed runs.
+    options = "etcd --mode simulated --faults kill,power"  # Walks and stalls would leave few aimed runs.
     assert run_nightly(script, 40, options) == NEW
     assert run_nightly(script, 1, options) == STILL
 
@@ -491,9 +491,9 @@ def test_junit_has_one_failed_case_per_failure_group(run_nightly: NightlyCampaig
 )
 def test_one_command_resolves_all_groups(run_nightly: NightlyCampaigns, cli, fixed: Script | str, options: str) -> None:
     failures = {("raft", 0): "x", ("paxos", 1): "y", ("paxos", 2): "v"}
-    run_nightly(lambda test: failures.get((test.system, test.seed), "."), 8, "raft paxos --world local")
-    assert run_nightly(fixed, 1, "raft paxos --world local") == (1, {"not seen": 3})
-    output = cli(f"campaign --name n --world local {options}", expect=1).stdout
+    run_nightly(lambda test: failures.get((test.system, test.seed), "."), 8, "raft paxos --mode real")
+    assert run_nightly(fixed, 1, "raft paxos --mode real") == (1, {"not seen": 3})
+    output = cli(f"campaign --name n --mode real {options}", expect=1).stdout
     assert len(re.findall(r"^not seen: ", output, re.MULTILINE)) == 3
     (command,) = re.findall(r"Resolve: +splitbrain (.*)", output)
     assert command.count("--seed") == 2

@@ -8,7 +8,7 @@ from types import ModuleType
 
 import pytest
 
-from splitbrain import Calls, Database, Refused, Request, Test, Unknown, UsageError, Workload, external
+from splitbrain import Adapter, Calls, Refused, Request, Test, Unknown, UsageError, Workload, external
 from splitbrain.bench.definition.generators import Each
 from splitbrain.bench.runner.preparation import resolve
 from splitbrain.bench.runner.runner import Runner
@@ -62,7 +62,7 @@ def run_warm_up(monkeypatch):
     monkeypatch.setitem(sys.modules, "warming", module)
 
     def run(invoke, workload="register", starts_within=120.0, **declared):
-        database = type("Mine", (Database,), {"starts_within": starts_within})()
+        database = type("Mine", (Adapter,), {"starts_within": starts_within})()
         module.system = external("mine", "", database, workloads=("register", "readers", "queue"), **declared)
         if isinstance(workload, Workload):
             module.workload, workload = workload, "warming:workload"

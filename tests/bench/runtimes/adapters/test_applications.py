@@ -12,7 +12,7 @@ import msgspec
 import pytest
 from traced import needs_tracer
 
-from splitbrain import Check, ContractError, Database, Fault, Group, Request, RunResult, Test, UsageError, external, run
+from splitbrain import Adapter, Check, ContractError, Fault, Group, Request, RunResult, Test, UsageError, external, run
 from splitbrain.bench.campaign.execution.job import Job, row_without_result
 from splitbrain.bench.campaign.execution.search_jobs import SearchJobs
 from splitbrain.bench.cli.recorded_runs import load_stored_test
@@ -56,7 +56,7 @@ class TestSimulated:
         assert (logged.node, logged.text) == ("worker1", "skips job 103")
 
     def test_a_slow_final_request_keeps_its_time_in_a_shrunk_test(self) -> None:
-        assert run("applications:slow", world="simulated", seed=1, requests=[Request("wait")]).found_by == ("judge",)
+        assert run("applications:slow", mode="simulated", seed=1, requests=[Request("wait")]).found_by == ("judge",)
 
     def test_a_check_that_returns_false_does_not_pass(self) -> None:
         result = simulated("returns_false")
@@ -86,7 +86,7 @@ class TestSimulated:
     def test_a_bundled_database_is_a_group_with_its_own_clients(self, tmp_path: Path) -> None:
         """No operation succeeds during the partition from the only database, and yet its recovery is tested."""
         cut = Fault(family="partition", shape="isolate-fully", on="cache1", at="2s", lasts="12s")
-        result = run("applications:on_redis", tmp_path / "run", world="simulated", seed=1, schedule=[cut], time="13s")
+        result = run("applications:on_redis", tmp_path / "run", mode="simulated", seed=1, schedule=[cut], time="13s")
         assert result.grade == "valid"
         assert result.record.tested is not None
         assert result.record.tested.succeeded_during_faults == 0
@@ -107,7 +107,7 @@ class TestSimulated:
 )
 def test_declaration_errors_are_reported(attributes: dict[str, object], message: str) -> None:
     with pytest.raises(UsageError, match=message):
-        external("shop", "a shop", type("Shop", (Database,), attributes)(), workloads=("register",))
+        external("shop", "a shop", type("Shop", (Adapter,), attributes)(), workloads=("register",))
 
 
 def test_a_database_that_is_not_bundled_is_refused() -> None:
@@ -116,7 +116,7 @@ def test_a_database_that_is_not_bundled_is_refused() -> None:
 
 
 def test_servers_are_named_after_any_service() -> None:
-    adapter = type("Shop", (Database,), {"groups": {"web-api": Group(2), "etcd1": Group(1)}})()
+    adapter = type("Shop", (Adapter,), {"groups": {"web-api": Group(2), "etcd1": Group(1)}})()
     system = external("shop", "a shop", adapter, workloads=("register",))
     assert list(system.deploy(3, None).servers) == ["web-api1", "web-api2", "etcd1-1"]
 
@@ -141,7 +141,7 @@ def test_a_recorded_run_brings_its_python_path(tmp_path: Path, monkeypatch: pyte
 
 
 def test_an_application_rarely_gets_crash_point_runs_and_suspensions(tmp_path: Path) -> None:
-    test = Test("applications:jobs", world="simulated", seed=1)
+    test = Test("applications:jobs", mode="simulated", seed=1)
     jobs = SearchJobs([Job(test=test)], tmp_path)
     rare = {}
     for number in range(17):

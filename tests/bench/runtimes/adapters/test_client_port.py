@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from splitbrain import Database
+from splitbrain import Adapter
 from splitbrain.bench.runtimes.adapters import client_port
 from splitbrain.support.units import SECOND
 
@@ -13,8 +13,8 @@ from splitbrain.support.units import SECOND
 @pytest.mark.parametrize(("load", "given_up"), [(0.0, 10), (0.1, None)])
 def test_a_silent_server_that_computes_is_still_starting(load, given_up, tmp_path, monkeypatch):
     server = SimpleNamespace(
-        database=Database(),
-        adapter=Database(),
+        database=Adapter(),
+        adapter=Adapter(),
         log=tmp_path / "log",
         commands=[["server"]],
         client_port=8001,

@@ -8,13 +8,13 @@ import pytest
 
 from splitbrain.bench.runtimes.adapters.commands import commands_of
 from splitbrain.errors import ContractError
-from splitbrain.systems.database import Database
+from splitbrain.systems.database import Adapter
 
 SITE: Any = SimpleNamespace(name="n1", group="server")
 
 
-def adapter_with_commands(commands: Any) -> Database:
-    class Sleeper(Database):
+def adapter_with_commands(commands: Any) -> Adapter:
+    class Sleeper(Adapter):
         def commands(self, site: object) -> Any:
             return commands
 

@@ -20,8 +20,8 @@ import pytest
 from msgspec.structs import replace as changed
 
 from splitbrain import (
+    Adapter,
     ContractError,
-    Database,
     Fault,
     Invocation,
     Program,
@@ -52,7 +52,7 @@ TEST = Test(
     system=SYSTEM,
     workload="register",
     seed=1,
-    world="local",
+    mode="real",
     network="loopback",
     servers=1,
     faults="none",
@@ -78,14 +78,14 @@ def example() -> System:
 @pytest.fixture
 def threaded_clients(monkeypatch: pytest.MonkeyPatch) -> None:
     """Clients are threads, so that they see what a test has patched."""
-    monkeypatch.setattr(Database, "shares_memory", True)
+    monkeypatch.setattr(Adapter, "shares_memory", True)
 
 
 def world_of(test: Test, system: System, say: Callable[[str], None] = lambda _: None) -> AdapterRuntime:
     return AdapterRuntime(RuntimeConfig(test, system, system.deploy(test.servers, None), on_progress=say), LocalBackend)
 
 
-def world(database: Database, **other: object) -> AdapterRuntime:
+def world(database: Adapter, **other: object) -> AdapterRuntime:
     system = replace(example(), database=database)
     test = changed(TEST, **other)
     return world_of(test, system)
@@ -139,7 +139,7 @@ def test_a_starting_server_counts_as_down_unless_the_schedule_is_explicit(
     plan = [Fault(unit=unit, family="kill", at=0, lasts=1, on=on) for unit, on in enumerate(("n1", "n1", "n1", "n2"))]
     test = changed(TEST, servers=2, schedule=tuple(plan) if by_hand else ())
     with world_of(test, example()) as opened:
-        monkeypatch.setattr(Database, "ready", lambda self, site: False)
+        monkeypatch.setattr(Adapter, "ready", lambda self, site: False)
         for fault in plan:
             opened.perform(Inject(fault))
             opened.perform(Undo(fault.unit))
@@ -357,7 +357,7 @@ def test_unsupported_options_are_rejected_before_startup(other: dict[str, object
     ids=["Ctrl-C", "kill -9"],
 )
 def test_processes_do_not_outlive_the_bench(
-    tmp_path: Path, strike: Callable[["subprocess.Popen[str]"], None], code: int
+    tmp_path: Path, strike: Callable[[subprocess.Popen[str]], None], code: int
 ) -> None:
     command = [sys.executable, "-m", "splitbrain", "run", SYSTEM, "--time", "1h", "--faults", "none"]
     environment = {**os.environ, "TMPDIR": str(tmp_path), "COLUMNS": "200"}

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from splitbrain import ContractError, Database, Program, UsageError
+from splitbrain import Adapter, ContractError, Program, UsageError
 from splitbrain.bench.runtimes.adapters.programs import find
 from splitbrain.systems.database import programs_of
 
@@ -68,8 +68,8 @@ def test_a_script_next_to_the_interpreter_is_found_without_the_path(
         assert find({"servedpy": Program(install="it", places=(str(carried),))}, {}) == {"servedpy": str(carried)}
 
 
-def database(programs: Any) -> Database:
-    made = Database()
+def database(programs: Any) -> Adapter:
+    made = Adapter()
     made.programs = programs
     return made
 

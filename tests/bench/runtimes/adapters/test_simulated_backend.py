@@ -170,7 +170,7 @@ def test_a_wrong_listening_address_is_reported() -> None:
 @pytest.mark.parametrize("world", ["local", "simulated"])
 def test_an_error_in_prepare_is_an_adapter_error(world: str) -> None:
     with pytest.raises(ContractError, match="prepare for n1: ValueError: no settings"):
-        simulated("unprepared", world=world, network="loopback")
+        simulated("unprepared", mode=world, network="loopback")
 
 
 @pytest.mark.slow
@@ -270,17 +270,17 @@ def test_an_operation_may_time_out_while_its_worker_is_recalled(driver: str) -> 
 
 def test_a_test_of_an_own_server_keeps_the_date_on_which_it_was_made(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("SPLITBRAIN_DATE", "2040-02-03")
-    test = Test("variants:plain", world="simulated")
+    test = Test("variants:plain", mode="simulated")
     assert "--date 2040-02-03" in replay_command.command(test)
     assert "date='2040-02-03'" in repr(test)
-    others = Test("etcd", world="simulated"), Test("variants:plain", world="simulated", planner=4), Test("raft")
+    others = Test("etcd", mode="simulated"), Test("variants:plain", mode="simulated", planner=4), Test("raft")
     assert {each.date for each in others} == {"seeded"}
     with pytest.raises(UsageError, match="date is '2040-02-30': expected a date"):
         Test("variants:plain", date="2040-02-30")
 
 
 def test_the_last_reads_of_a_growing_set_go_to_each_server() -> None:
-    final = G_SET.calls(Test("etcd", world="simulated", workload="g_set"), Random(1)).final
+    final = G_SET.calls(Test("etcd", mode="simulated", workload="g_set"), Random(1)).final
     assert [(each.input, each.thread) for each in final] == [("n1", 0), ("n2", 1), ("n3", 2)]
 
 

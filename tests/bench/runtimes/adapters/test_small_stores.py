@@ -123,7 +123,7 @@ def test_bad_localhost_ports_are_refused(declared):
 
 def test_localhost_ports_need_the_simulator():
     with pytest.raises(UsageError, match="--mode simulated"):
-        simulated("localhost", world="local")
+        simulated("localhost", mode="real")
 
 
 @pytest.mark.slow

@@ -251,7 +251,7 @@ def test_the_bug_of_a_service_shrinks_and_replays(capsys: pytest.CaptureFixture[
 @needs_tracer
 def test_the_bug_of_a_server_in_go_is_found_shrunk_and_replayed(capsys: pytest.CaptureFixture[str]) -> None:
     needless = (Request("read", "y", None, 0), Request("write", "y", 3, 0))
-    result = run("journals:forgetful_go", "recorded", world="simulated", **around_a_restart("n1", *WRITES, *needless))
+    result = run("journals:forgetful_go", "recorded", mode="simulated", **around_a_restart("n1", *WRITES, *needless))
     assert_only_the_assertion_fails(result, "numbers rise", "journal.go")
     assert result.record.again == EXACT_REPLAY
     assert [each.targets for each in read_trace(result.directory).key_events if each.kind == "fault"] == [("n1",)]
@@ -263,14 +263,14 @@ def test_the_bug_of_a_server_in_go_is_found_shrunk_and_replayed(capsys: pytest.C
 @pytest.mark.usefixtures("go_server")
 @pytest.mark.parametrize("variant", ["correct_go", "forgetful_go"])
 def test_a_server_in_go_in_real_time(variant: str) -> None:
-    result = run(f"journals:{variant}", world="local", **around_a_restart("n1", *WRITES))
+    result = run(f"journals:{variant}", mode="real", **around_a_restart("n1", *WRITES))
     assert assertions_met(result) == {"numbers rise": True, "a journal is recovered": True}
     assert result.found_by == (("numbers rise",) if variant == "forgetful_go" else ())
 
 
 @pytest.mark.slow
 def test_a_service_in_real_time() -> None:
-    result = run("journals:forgetful", world="local", **around_a_restart("s1", *WRITES))
+    result = run("journals:forgetful", mode="real", **around_a_restart("s1", *WRITES))
     assert_only_the_assertion_fails(result, "numbers rise", "journal.py")
 
 
@@ -299,4 +299,4 @@ def test_the_runs_of_earlier_releases_keep_their_environment(planner: int) -> No
     """Otherwise stored runs of real servers would not replay."""
     node = shlex.join(["sh", "-c", f"echo given: ${OUTPUT_VARIABLE}. >&2; exit 1"])
     with pytest.raises(ContractError, match=r"given: \.$" if planner == 2 else r"given: /sys/nodes/\S+jsonl"):
-        run("maelstrom", binaries={"node": node}, workload="echo", world="simulated", planner=planner, seed=1)
+        run("maelstrom", binaries={"node": node}, workload="echo", mode="simulated", planner=planner, seed=1)

@@ -36,7 +36,7 @@ def run_exiting_node(tmp_path: Path) -> RunResult:
         system="maelstrom",
         workload="echo",
         seed=1,
-        world="local",
+        mode="real",
         servers=1,
         clients=2,
         faults="none",

@@ -83,7 +83,7 @@ def test_twenty_runs_of_a_seed_are_equal_to_the_byte(language: str) -> None:
 @pytest.mark.slow
 def test_a_run_is_replayed_and_a_changed_program_is_noticed(capsys: pytest.CaptureFixture[str]) -> None:
     program = echo_command("os.urandom(4).hex()")
-    given = ("--world", "simulated", "--servers", "1", "--time", "1s", "--faults", "none", "--no-shrink")
+    given = ("--mode", "simulated", "--servers", "1", "--time", "1s", "--faults", "none", "--no-shrink")
     assert command(["run", "maelstrom", "--bin", program, "--seed", "1", *given]) == 1
     assert "\nReproduce:" in capsys.readouterr().out
     assert command(["replay", "latest"]) == 1
@@ -140,7 +140,7 @@ def test_a_program_that_ends_has_crashed() -> None:
 @pytest.mark.parametrize("world", ["simulated", "local"])
 def test_a_program_has_crashed_although_its_child_keeps_the_output(world: str) -> None:
     program = echo_command("os._exit(3) if os.fork() else __import__('time').sleep(1000)")
-    result = simulated(program, servers=1, world=world, timeout="5s")
+    result = simulated(program, servers=1, mode=world, timeout="5s")
     assert result.grade == "crashed"
     crash = result.record.crashes[0]
     assert (crash.node, crash.origin.error) == ("n0", "exit code 3")
@@ -261,7 +261,7 @@ def test_the_trace_follows_a_request_sent_at_the_time_of_the_previous_response()
 
 def test_a_missing_tracer_is_explained(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
     monkeypatch.setattr(simulation, "tracer_unavailable_reason", lambda: "this machine or container forbids ptrace")
-    assert command(["run", "maelstrom", "--bin", "cat", "--world", "simulated"]) == BAD_INPUT
+    assert command(["run", "maelstrom", "--bin", "cat", "--mode", "simulated"]) == BAD_INPUT
     said = capsys.readouterr().err
     assert "programs cannot be simulated here, because this machine or container forbids ptrace: " in said
     assert said.endswith("; or use --mode real\n")
@@ -280,7 +280,7 @@ def test_a_failure_in_real_time_suggests_the_simulator(capsys: pytest.CaptureFix
 def test_a_bug_in_a_raft_in_go_is_found_shrunk_explained_and_emitted() -> None:
     require("go")
     program = languages.build_go(PROGRAMS / "raft.go", Path("raft").absolute(), "-ldflags=-X main.bug=reads-locally")
-    given = ("--workload", "lin_kv", "--world", "simulated", "--servers", "3", "--time", "10s", "--seed", "1")
+    given = ("--workload", "lin_kv", "--mode", "simulated", "--servers", "3", "--time", "10s", "--seed", "1")
     assert command(["run", "maelstrom", "--bin", program, *given, "--until-failure", "--no-shrink"]) == 1
     assert command(["shrink", "latest", "--emit-test", "test_raft.py"]) == 1
     record, results = read_record(Path("runs/latest")), read_results(Path("runs/latest"))

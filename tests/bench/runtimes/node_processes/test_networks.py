@@ -364,7 +364,7 @@ def test_a_run_saves_its_packets_on_request(tmp_path: Path) -> None:
         workload="ping",
         seed=1,
         faults="none",
-        world="local",
+        mode="real",
         network="namespaces",
         clients=1,
         operations=5,

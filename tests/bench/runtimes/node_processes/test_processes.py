@@ -29,7 +29,7 @@ pytestmark = pytest.mark.real_time
 CYCLES = int(os.environ.get("SPLITBRAIN_CYCLES", "1"))
 """How often a world is opened and closed; 50 by hand."""
 
-BENCH = [sys.executable, "-m", "splitbrain", "run", "ping_pong", "--world", "local", "--seed", "1", "--faults", "pause"]
+BENCH = [sys.executable, "-m", "splitbrain", "run", "ping_pong", "--mode", "real", "--seed", "1", "--faults", "pause"]
 LONG = ["--operations", "100000", "--time", "1h"]
 
 
@@ -156,7 +156,7 @@ def recorded_processes(root: Path) -> list[str]:
 @pytest.mark.slow
 def test_a_run_is_kept_and_checked_as_in_the_simulated_world(tmp_path: Path) -> None:
     test = Test(
-        system="primary_backup", workload="kv", seed=1, faults="partition,kill", world="local", operations=60, rate=100
+        system="primary_backup", workload="kv", seed=1, faults="partition,kill", mode="real", operations=60, rate=100
     )
     result = run(test, tmp_path / "run")
     assert all(result.verdicts), result.record.sentence

@@ -8,7 +8,7 @@ from threading import Thread
 
 import pytest
 
-from splitbrain import Database, Site
+from splitbrain import Adapter, Site
 from splitbrain.bench.runtimes.processes.clients.pipe import LineReader
 from splitbrain.bench.runtimes.processes.clients.worker import Cancel, WorkerCode, dial, serve
 
@@ -33,7 +33,7 @@ def test_messages_of_any_size_come_whole_and_in_order() -> None:
 def test_an_immediately_cancelled_request_is_not_sent() -> None:
     sent = []
 
-    class Store(Database):
+    class Store(Adapter):
         def commands(self, site):
             return []
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain import ContractError, Database, Invocation, Refused, Site, Unknown
+from splitbrain import Adapter, ContractError, Invocation, Refused, Site, Unknown
 from splitbrain.bench.runtimes.actions import Completed
 from splitbrain.bench.runtimes.processes.clients import session as sessions
 from splitbrain.bench.runtimes.processes.clients.session import Session
@@ -39,7 +39,7 @@ class Connection:
         return self.number
 
 
-class Store(Database):
+class Store(Adapter):
     refused = (NoPrimaryError,)
     unknown = (DriverError,)
     longest_silence = 5.0

@@ -12,7 +12,7 @@ import adapters
 import pytest
 from traced import needs_tracer
 
-from splitbrain import ContractError, Database, Group, Test, UsageError, external, load, run
+from splitbrain import Adapter, ContractError, Group, Test, UsageError, external, load, run
 from splitbrain.bench.definition.network_names import FAULTS_BY_NETWORK
 from splitbrain.bench.runtimes.processes.networks.network import missing
 
@@ -167,7 +167,7 @@ def test_groups_start_in_order_and_only_a_server_that_a_client_names_is_recorded
 )
 def test_invalid_declarations_are_rejected(declared, error):
     with pytest.raises(UsageError, match=error):
-        external("mine", "", type("Mine", (Database,), declared)(), workloads=("register",))
+        external("mine", "", type("Mine", (Adapter,), declared)(), workloads=("register",))
 
 
 def test_members_change_only_where_the_adapter_has_the_methods():

@@ -72,7 +72,7 @@ def raft_on_five_hosts(made: sshd.Hosts, **faults: object) -> Test:
         system="raft",
         workload="register",
         seed=1,
-        world="remote",
+        mode="remote",
         network="nftables",
         remote=sshd.remote_for(made),
         servers=5,
@@ -113,7 +113,7 @@ def test_fault_model_finds_remote_servers_that_can_be_killed(ssh_hosts: sshd.Hos
         workload="kv",
         seed=3,
         faults="kill",
-        world="remote",
+        mode="remote",
         remote=sshd.remote_for(ssh_hosts, 2),
         operations=200,
         rate=100,
@@ -131,7 +131,7 @@ def test_host_clocks_share_the_runs_time_origin(ssh_hosts: sshd.Hosts) -> None:
         workload="time",
         seed=1,
         faults="none",
-        world="remote",
+        mode="remote",
         remote=sshd.remote_for(ssh_hosts, 3),
         operations=30,
         rate=100,
@@ -142,7 +142,7 @@ def test_host_clocks_share_the_runs_time_origin(ssh_hosts: sshd.Hosts) -> None:
 @pytest.mark.slow
 @pytest.mark.long
 def test_a_world_leaves_no_process_directory_thread_or_descriptor_behind(ssh_hosts: sshd.Hosts, tmp_path: Path) -> None:
-    test = example(world="remote", network="nftables", remote=sshd.remote_for(ssh_hosts, 2))
+    test = example(mode="remote", network="nftables", remote=sshd.remote_for(ssh_hosts, 2))
     directories, threads = leftover_directories(), threading.active_count()
     with KIND.open(RuntimeConfig(test, system, deploy(2, None))):
         pass  # so that whatever is opened once has been
@@ -162,7 +162,7 @@ def test_a_world_leaves_no_process_directory_thread_or_descriptor_behind(ssh_hos
 @pytest.mark.slow
 @pytest.mark.long
 def test_a_server_that_ends_by_itself_ends_the_run(ssh_hosts: sshd.Hosts, tmp_path: Path) -> None:
-    test = example(world="remote", remote=sshd.remote_for(ssh_hosts, 2))
+    test = example(mode="remote", remote=sshd.remote_for(ssh_hosts, 2))
     with KIND.open(RuntimeConfig(test, system, deploy(2, None), tmp_path)) as world:
         driver = Driver(world)
         assert driver.told("look", "s2") == "0:"
@@ -178,7 +178,7 @@ def test_a_server_that_ends_by_itself_ends_the_run(ssh_hosts: sshd.Hosts, tmp_pa
 
 @pytest.mark.slow
 def test_more_servers_than_hosts_share_them(ssh_hosts: sshd.Hosts) -> None:
-    test = example(world="remote", remote=sshd.remote_for(ssh_hosts, 1))
+    test = example(mode="remote", remote=sshd.remote_for(ssh_hosts, 1))
     with KIND.open(RuntimeConfig(test, system, deploy(2, None))) as world:
         driver = Driver(world)
         assert (driver.notes("s1"), driver.notes("s2")) == ((0, ""), (0, ""))
@@ -199,7 +199,7 @@ def test_more_servers_than_hosts_share_them(ssh_hosts: sshd.Hosts) -> None:
 def test_a_host_that_cannot_be_used_is_a_one_line_error(
     ssh_hosts: sshd.Hosts, changes: dict[str, object], reason: str
 ) -> None:
-    test = example(world="remote", remote=sshd.remote_for(ssh_hosts, 1, **changes))
+    test = example(mode="remote", remote=sshd.remote_for(ssh_hosts, 1, **changes))
     with pytest.raises(UsageError, match=reason) as raised:
         KIND.open(RuntimeConfig(test, system, deploy(2, None)))
     assert "\n" not in str(raised.value)
@@ -211,10 +211,10 @@ def test_a_wrong_host_key_is_rejected_unless_checking_is_off(ssh_hosts: sshd.Hos
     keys = dict(line.split(" ", 1) for line in ssh_hosts.known_hosts.read_text().splitlines())
     wrong = tmp_path / "known_hosts"
     wrong.write_text(f"{one} {keys[other]}\n")
-    test = example(world="remote", remote=sshd.remote_for(ssh_hosts, 1, known_hosts=str(wrong)))
+    test = example(mode="remote", remote=sshd.remote_for(ssh_hosts, 1, known_hosts=str(wrong)))
     with pytest.raises(UsageError, match=f"{one}: its host key does not match {wrong}"):
         KIND.open(RuntimeConfig(test, system, deploy(2, None)))
-    test = example(world="remote", remote=sshd.remote_for(ssh_hosts, 1, known_hosts=str(wrong), check=False))
+    test = example(mode="remote", remote=sshd.remote_for(ssh_hosts, 1, known_hosts=str(wrong), check=False))
     with KIND.open(RuntimeConfig(test, system, deploy(2, None))) as world:
         assert Driver(world).told("look", "s2") == "0:"
 
@@ -228,7 +228,7 @@ def test_nodes_run_on_a_host_behind_a_proxy_command(
     (tmp_path / ".ssh").mkdir()
     (tmp_path / ".ssh" / "config").write_text(f"ProxyCommand {login} -W %h:%p {bastion.host}")
     monkeypatch.setenv("HOME", str(tmp_path))
-    test = example(world="remote", remote=sshd.remote_for(ssh_hosts, 1))
+    test = example(mode="remote", remote=sshd.remote_for(ssh_hosts, 1))
     with KIND.open(RuntimeConfig(test, system, deploy(2, None))) as world:
         assert Driver(world).told("look", "s2") == "0:"
     assert f"from {bastion.address}" in host.sessions.read_text()
@@ -248,7 +248,7 @@ def test_output_before_the_agent_starts_is_reported(ssh_hosts: sshd.Hosts, tmp_p
     chatty = tmp_path / "python"
     chatty.write_text('#!/bin/sh\necho Welcome!\nexec python3 "$@"\n')
     chatty.chmod(0o755)
-    test = example(world="remote", remote=sshd.remote_for(ssh_hosts, 1, python=str(chatty)))
+    test = example(mode="remote", remote=sshd.remote_for(ssh_hosts, 1, python=str(chatty)))
     with pytest.raises(UsageError, match="its shell prints text at login"):
         KIND.open(RuntimeConfig(test, system, deploy(2, None)))
 
@@ -264,7 +264,7 @@ def test_a_host_that_stops_responding_during_setup_times_out(tmp_path: Path, mon
 
         monkeypatch.setattr(paramiko.Channel, "invoke_subsystem", unplug_first)
         monkeypatch.setattr(agent_connection, "RESPONSE_TIMEOUT_SECONDS", 0.5)
-        test = example(world="remote", remote=sshd.remote_for(single))
+        test = example(mode="remote", remote=sshd.remote_for(single))
         with pytest.raises(UsageError, match="no response"):
             KIND.open(RuntimeConfig(test, system, deploy(2, None)))
 
@@ -273,14 +273,14 @@ def test_a_host_that_stops_responding_during_setup_times_out(tmp_path: Path, mon
 def test_a_host_that_is_dead_at_the_start_is_an_error_and_the_others_are_left_alone(ssh_hosts: sshd.Hosts) -> None:
     remote = sshd.remote_for(ssh_hosts, 2)
     dead = f"{ssh_hosts.hosts[0].host}:2"
-    test = example(world="remote", remote=replace(remote, hosts=(remote.hosts[0], dead)))
+    test = example(mode="remote", remote=replace(remote, hosts=(remote.hosts[0], dead)))
     with pytest.raises(UsageError, match=f"{dead}: cannot be reached: Connection refused"):
         KIND.open(RuntimeConfig(test, system, deploy(2, None)))
 
 
 @pytest.mark.slow
 def test_several_servers_on_a_host_cannot_be_cut_off_by_its_firewall(ssh_hosts: sshd.Hosts) -> None:
-    test = example(world="remote", network="nftables", remote=sshd.remote_for(ssh_hosts, 1))
+    test = example(mode="remote", network="nftables", remote=sshd.remote_for(ssh_hosts, 1))
     with pytest.raises(UsageError, match="it has several servers: remove --network nftables"):
         KIND.open(RuntimeConfig(test, system, deploy(2, None)))
 
@@ -302,7 +302,7 @@ def test_a_host_that_dies_takes_its_server_with_it_and_the_run_continues(
     hosts_with_failure: sshd.Hosts, monkeypatch: pytest.MonkeyPatch, silently: bool
 ) -> None:
     monkeypatch.setattr(agent_connection, "HEARTBEAT_SECONDS", 0.1)
-    test = example(world="remote", remote=sshd.remote_for(hosts_with_failure))
+    test = example(mode="remote", remote=sshd.remote_for(hosts_with_failure))
     with KIND.open(RuntimeConfig(test, system, deploy(2, None))) as world:
         assert isinstance(world, LocalRuntime)
         assert isinstance(world._machines, RemoteMachines)
@@ -336,7 +336,7 @@ def test_a_host_that_dies_in_a_run_is_in_its_history_and_its_warnings(hosts_with
         workload="ping",
         seed=1,
         faults="none",
-        world="remote",
+        mode="remote",
         remote=sshd.remote_for(hosts_with_failure),
         servers=2,
         operations=30,
@@ -354,7 +354,7 @@ def test_a_host_that_dies_in_a_run_is_in_its_history_and_its_warnings(hosts_with
 @pytest.mark.long
 def test_nothing_outlives_a_bench_that_is_killed(ssh_hosts: sshd.Hosts, tmp_path: Path) -> None:
     remote = sshd.remote_for(ssh_hosts, 2)
-    command = [sys.executable, "-m", "splitbrain", "run", "ping_pong", "--world", "remote", "--seed", "1"]
+    command = [sys.executable, "-m", "splitbrain", "run", "ping_pong", "--mode", "remote", "--seed", "1"]
     command += ["--servers", "2", "--operations", "100000", "--time", "1h", "--runs-dir", str(tmp_path / "runs")]
     command += ["--known-hosts", str(remote.known_hosts), "--identity", str(remote.identity)]
     command += ["--remote-python", remote.python, *(word for host in remote.hosts for word in ("--host", host))]

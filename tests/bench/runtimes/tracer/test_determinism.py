@@ -149,7 +149,7 @@ def splitbrain(*words: str, **how: object) -> str:
 
 
 def run_node(command: str, **how: object) -> str:
-    options = "--workload echo --world simulated --servers 1 --faults none --time 200ms --seed 1 --no-shrink"
+    options = "--workload echo --mode simulated --servers 1 --faults none --time 200ms --seed 1 --no-shrink"
     return splitbrain("run", "maelstrom", "--bin", command, *options.split(), **how)
 
 

@@ -49,7 +49,7 @@ def store(way: str, family: str = "kill", **options: Any) -> RunResult:
     given = {"workload": "lin_kv", "servers": 1, "keys": 2, "time": "3s", "rate": 100, "timeout": "50ms", **options}
     binaries = {"node": program}
     return run(
-        "maelstrom_restarts", world="simulated", seed=1, binaries=binaries, schedule=schedule, trials=False, **given
+        "maelstrom_restarts", mode="simulated", seed=1, binaries=binaries, schedule=schedule, trials=False, **given
     )
 
 
@@ -160,14 +160,14 @@ def test_a_warning_names_the_files_that_a_power_failure_cannot_test(variant: str
 @pytest.mark.parametrize(("world", "says"), [("simulated", "unsynced changes of n1/"), ("local", "only killed")])
 def test_torn_writes_happen_or_their_absence_is_reported(world: str, says: str) -> None:
     torn = Fault(family="disk.torn", on="n1", at="500ms", lasts="100ms")
-    swarm = Test("variants:plain", world=world, seed=1, time="1s", rate=50, beyond_tolerance=True)
+    swarm = Test("variants:plain", mode=world, seed=1, time="1s", rate=50, beyond_tolerance=True)
     [effect] = run(swarm, recording=Recording((replace(torn, unit=0),), "")).record.effects
     assert says in effect.detail + effect.downgraded
 
 
 @pytest.mark.long
 def test_a_rerun_keeps_the_files_of_servers_that_the_first_run_did_not_keep(tmp_path: Path) -> None:
-    test = Test("variants:plain", world="simulated", seed=1, time="1s", faults="none")
+    test = Test("variants:plain", mode="simulated", seed=1, time="1s", faults="none")
     for keep_data in (False, True, True):
         directory = run(test, tmp_path / "run", keep_data=keep_data).directory
         assert (directory / "history.jsonl").is_file()
@@ -207,7 +207,7 @@ def test_writes_continue_after_they_were_blocked() -> None:
 
 @pytest.mark.long
 def test_a_replay_blocks_the_writes_of_a_kill_that_was_called_off(tmp_path: Path) -> None:
-    test = Test("variants:plain", world="simulated", seed=1, time="2s", faults="kill")
+    test = Test("variants:plain", mode="simulated", seed=1, time="2s", faults="kill")
     kill = Fault(unit=0, family="kill", on="n1", at="100ms", lasts="10ms")
     at = Trigger(moment="writes", type="other", after="500ms", wait="2s")
     too_late = Fault(unit=1, family="kill", on="n1", at=at, lasts="10ms", by="1500ms")

@@ -32,7 +32,7 @@ def with_power_failures(library: str, mode: str, moments: list[Trigger]) -> RunR
     options = {"library": library, "mode": mode}
     # With `paranoid_checks`, LevelDB refuses a record that ends in zeros. It does so on real ext4 too.
     system = "without_zeros" if library == "leveldb-paranoid" else "system"
-    return run(f"embedded_stores:{system}", world="simulated", seed=1, schedule=schedule, options=options, **given)
+    return run(f"embedded_stores:{system}", mode="simulated", seed=1, schedule=schedule, options=options, **given)
 
 
 @pytest.mark.long_except("sqlite-wal")

@@ -21,7 +21,7 @@ pytestmark = [needs_tracer, pytest.mark.slow, pytest.mark.skipif(bool(MISSING), 
 @pytest.fixture(scope="module")
 def recorded_run(tmp_path_factory: pytest.TempPathFactory) -> RunResult:
     folder = tmp_path_factory.mktemp("recorded") / "run"
-    return run("redis", folder, world="simulated", seed=1, servers=1, clients=2, time="1s", faults="none", keys=1)
+    return run("redis", folder, mode="simulated", seed=1, servers=1, clients=2, time="1s", faults="none", keys=1)
 
 
 def replay(recorded: RunResult, runs: Path, capsys: pytest.CaptureFixture[str], *options: str) -> Any:

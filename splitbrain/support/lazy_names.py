@@ -1,0 +1,34 @@
+"""Keeps freezegun from resolving our lazy imports.
+
+After it has replaced `datetime`, freezegun reads each name that `dir` lists for each loaded module. That would import
+the code of every feature with a false clock, and pandas then crashes.
+
+The pytest plug-in loads this module, so it imports only modules that are already loaded.
+"""
+
+import sys
+from functools import partial
+from types import LazyImportType
+
+
+def unresolved(namespace: dict[str, object]) -> list[str]:
+    """Return the names of a module's lazy imports that have not been used yet."""
+    return sorted(name for name, value in namespace.items() if isinstance(value, LazyImportType))
+
+
+def package_dir(namespace: dict[str, object]) -> list[str]:
+    """List the names of the package `splitbrain`. For freezegun, hide the unresolved names of all our modules.
+
+    freezegun visits modules in the order of their import, so it reaches the package before the modules in it.
+    """
+    caller = sys._getframe(1).f_back
+    if caller is None or caller.f_globals.get("__package__") != "freezegun":
+        return list(namespace)
+    for name, module in sys.modules.copy().items():
+        if name.startswith("splitbrain.") and module is not None:
+            vars(module).setdefault("__dir__", partial(_resolved, vars(module)))
+    return _resolved(namespace)
+
+
+def _resolved(namespace: dict[str, object]) -> list[str]:
+    return list(namespace.keys() - unresolved(namespace))
