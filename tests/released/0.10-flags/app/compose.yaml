@@ -1,4 +1,0 @@
-services:
-  app:
-    build: .
-    volumes: ["./template:/opt/antithesis/test/v1/main"]
