@@ -55,7 +55,7 @@ class Sample:
 @click.option("--old", help="The Python of release 0.8, to compare with it too. All runs then use its planner.")
 def main(systems: tuple[str, ...], seeds: int, operations: int, profile: str, old: str | None) -> None:
     # In release 0.8, `Test` accepts `mode` only by its former name.
-    fields = {"world": "simulated", "faults": "partition,kill,power", "operations": operations, "date": "seeded"}
+    fields = {"mode": "simulated", "faults": "partition,kill,power", "operations": operations, "date": "seeded"}
     confined = [sys.executable, str(CONFINE), profile, sys.executable]
     pythons = {"namespaces": [sys.executable], "confined": confined, "rerun": confined}
     if old:

@@ -25,7 +25,7 @@ def write(folder: Path, files: Mapping[str, str]) -> None:
 
 def simulated(project: Path, files: Mapping[str, str], **options: Any) -> RunResult:
     write(project, files)
-    usual = {"world": "simulated", "seed": 1, "faults": "none", "time": "2s", "directory": project.parent / "run"}
+    usual = {"mode": "simulated", "seed": 1, "faults": "none", "time": "2s", "directory": project.parent / "run"}
     return run("compose.yaml", trials=False, **usual | options)
 
 

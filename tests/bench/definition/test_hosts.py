@@ -66,9 +66,9 @@ def test_hosts_are_part_of_the_name_of_a_run() -> None:
 @pytest.mark.parametrize(
     ("given", "reason"),
     [
-        ({"world": "remote"}, "must be used together"),
-        ({"world": "local", "remote": Remote(hosts=("a",))}, "must be used together"),
-        ({"world": "remote", "remote": Remote(hosts=("a",)), "network": "proxies"}, "requires --mode real"),
+        ({"mode": "remote"}, "must be used together"),
+        ({"mode": "real", "remote": Remote(hosts=("a",))}, "must be used together"),
+        ({"mode": "remote", "remote": Remote(hosts=("a",)), "network": "proxies"}, "requires --mode real"),
     ],
 )
 def test_hosts_and_the_remote_world_need_each_other(given: dict[str, object], reason: str) -> None:

@@ -415,7 +415,7 @@ def test_every_row_of_real_servers_is_a_recorded_event(tmp_path: Path, monkeypat
         ("variants:forgiving", "power,pause,partition", "3s", 32),
         ("redis", "partition,pause,kill", "8s", 4),
     ):
-        options = {"world": "simulated", "faults": faults, "time": time, "rate": 20, "beyond_tolerance": True}
+        options = {"mode": "simulated", "faults": faults, "time": time, "rate": 20, "beyond_tolerance": True}
         replay = Recording(None, "", event_log="unknown")  # A replay is not rerun.
         for seed in range(seeds):
             assert not splitbrain.run(name, tmp_path / "run", seed=seed, recording=replay, **options).unwritten

@@ -107,7 +107,7 @@ def test_a_signal_ends_a_run_as_ctrl_c_does(number: signal.Signals, background: 
     assert record.grade == "interrupted"
 
 
-@pytest.mark.parametrize("world", ["simulated", "local"])
+@pytest.mark.parametrize("world", ["simulated", "real"])
 @pytest.mark.slow
 @pytest.mark.sample
 @pytest.mark.usefixtures("verbose")

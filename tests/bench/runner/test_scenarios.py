@@ -66,8 +66,8 @@ def test_scenarios_are_valid_and_use_only_tolerated_faults(tolerance, failover):
         {"system": "raft"},
         {"system": SLOW, "faults": "partition,kill"},
         {"system": SLOW, "time": "20s"},
-        {"system": SLOW, "world": "local"},
-        pytest.param({"system": "etcd", "world": "simulated"}, marks=pytest.mark.slow),
+        {"system": SLOW, "mode": "real"},
+        pytest.param({"system": "etcd", "mode": "simulated"}, marks=pytest.mark.slow),
     ],
 )
 def test_without_scenarios_the_fourth_planner_draws_the_plans_of_the_third(options):

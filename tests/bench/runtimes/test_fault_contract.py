@@ -274,13 +274,13 @@ def test_the_swarm_beyond_tolerance_draws_only_what_a_database_can_have(name: st
     ("given", "kind"),
     [
         ({"system": "raft"}, "simulated"),
-        ({"system": "raft", "world": "local"}, "local"),
+        ({"system": "raft", "mode": "real"}, "local"),
         ({"system": "raft", "remote": ["127.0.0.1"]}, "local"),
         ({"system": "etcd", "network": "loopback"}, "databases"),
         ({"system": "maelstrom"}, "maelstrom"),
-        ({"system": "maelstrom", "world": "simulated"}, "traced"),
+        ({"system": "maelstrom", "mode": "simulated"}, "traced"),
         ({"system": "gone:system", "workload": "register"}, "simulated"),
-        ({"system": "gone.toml", "workload": "register", "world": "running"}, "running"),
+        ({"system": "gone.toml", "workload": "register", "mode": "running"}, "running"),
     ],
 )
 def test_the_kind_of_a_test_is_known_even_without_its_system(given: dict[str, object], kind: str) -> None:

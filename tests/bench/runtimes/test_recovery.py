@@ -18,9 +18,9 @@ SERVER = HERE.parents[1] / "helpers" / "single_server"
 ECHO = f"{sys.executable} {HERE / 'maelstrom' / 'maelstrom_nodes' / 'echo.py'}"
 ONE_SERVER: dict[str, dict[str, Any]] = {
     "simulated": {"system": "exactly_once", "workload": "kv"},
-    "local": {"system": "exactly_once", "workload": "kv", "world": "local"},
-    "databases": {"system": "registers:system", "workload": "register", "world": "local"},
-    "maelstrom": {"system": "maelstrom", "workload": "echo", "world": "local", "binaries": (("node", ECHO),)},
+    "local": {"system": "exactly_once", "workload": "kv", "mode": "real"},
+    "databases": {"system": "registers:system", "workload": "register", "mode": "real"},
+    "maelstrom": {"system": "maelstrom", "workload": "echo", "mode": "real", "binaries": (("node", ECHO),)},
 }
 SHORT: dict[str, Any] = {"seed": 1, "clients": 2, "rate": 100, "time": SECOND // 2, "timeout": SECOND // 2}
 

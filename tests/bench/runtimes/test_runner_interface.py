@@ -27,9 +27,9 @@ WORLDS = [
 @pytest.fixture(scope="module", params=WORLDS)
 def shared(request: pytest.FixtureRequest) -> Iterator[Driver]:
     """One world for all tests, since it takes a while to start processes."""
-    changes: dict[str, object] = {"world": request.param}
+    changes: dict[str, object] = {"mode": request.param}
     if request.param in NETWORKS:
-        changes = {"world": "local", "network": request.param}
+        changes = {"mode": "real", "network": request.param}
         if reason := missing(request.param):
             pytest.skip(f"no network of {request.param}: {reason}")
     if request.param == "remote":

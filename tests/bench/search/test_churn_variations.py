@@ -111,7 +111,7 @@ def test_later_runs_also_use_the_kv_workload(faults, tmp_path):
 
 @pytest.mark.parametrize(
     ("system", "fields"),
-    [("paxos", {"planner": 6}), ("paxos", {"world": "local"}), ("exactly_once", {"workload": "register"})],
+    [("paxos", {"planner": 6}), ("paxos", {"mode": "real"}), ("exactly_once", {"workload": "register"})],
 )
 def test_other_searches_keep_their_workload(system, fields, tmp_path):
     assert {each.test.workload for each in planned_jobs(Job(test=Test(system, **fields)), tmp_path)} == {"register"}

@@ -32,7 +32,7 @@ ONLY_LOCALIZE = ("--shrink", "--shrink-time", "1ms")
 
 
 def store(flaw, **options):
-    return Test(STORE, **{"world": "simulated", "options": {"flaw": flaw}, "clients": 2, "keys": 2, **options})
+    return Test(STORE, **{"mode": "simulated", "options": {"flaw": flaw}, "clients": 2, "keys": 2, **options})
 
 
 def search(flaw, runs, most, **job):

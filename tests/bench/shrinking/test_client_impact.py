@@ -44,7 +44,7 @@ def test_fail_on_linearizable_keeps_the_invariant_of_a_visible_violation():
     assert {"accepted-first", "linearizable"} <= set(result.found_by)
 
 
-@pytest.mark.parametrize("options", [{"goal": "views"}, {"goal": "linearizable", "stop_on_violation": True}])
+@pytest.mark.parametrize("options", [{"fail_on": "views"}, {"fail_on": "linearizable", "stop_on_violation": True}])
 def test_invalid_fail_on_is_rejected(options):
     with pytest.raises(UsageError, match=r"fail_on|--fail-on"):
         Test("paxos", **options)

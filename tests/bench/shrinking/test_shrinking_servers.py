@@ -31,7 +31,7 @@ def variants(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def simulated(variant: str, directory: str | None = None, faults: tuple[Fault, ...] = FAULTS) -> RunResult:
-    options = {"world": "simulated", "seed": 1, "time": "2s", "rate": 20, "clients": 2, "keys": 1}
+    options = {"mode": "simulated", "seed": 1, "time": "2s", "rate": 20, "clients": 2, "keys": 1}
     return run(f"variants:{variant}", directory, schedule=faults, **options)
 
 
@@ -100,7 +100,7 @@ def test_a_series_keeps_the_logs_of_failures_and_nothing_else(capsys: pytest.Cap
 @pytest.mark.long
 @pytest.mark.parametrize("variant", ["stalling", "brittle", "plain"])
 def test_a_run_stopped_at_its_first_symptom_has_the_same_signature(variant: str) -> None:
-    options = {"schedule": FAULTS, "world": "simulated", "seed": 1, "time": "2s", "rate": 20, "clients": 1}
+    options = {"schedule": FAULTS, "mode": "simulated", "seed": 1, "time": "2s", "rate": 20, "clients": 1}
     whole, stopped = (run(f"variants:{variant}", stop_on_violation=stops, **options) for stops in (False, True))
     assert cause(stopped) == cause(whole)
     assert ("stopped at the first violation" in stopped.record.sentence) == (variant != "plain")

@@ -71,7 +71,7 @@ def test_with_hypothesis_a_failure_is_quick_and_only_the_last_is_kept(
 @pytest.mark.slow
 @pytest.mark.long
 def test_a_failure_of_real_servers_is_kept_and_a_pass_is_not(tmp_path: Path) -> None:
-    local = {"world": "local", "faults": "none", "operations": 20, "time": "1s", "runs_dir": tmp_path}
+    local = {"mode": "real", "faults": "none", "operations": 20, "time": "1s", "runs_dir": tmp_path}
     assert verify("ping_pong", **local).directory is None
     assert not [*tmp_path.glob("verify/*")]
     with pytest.raises(AssertionError, match=r"^INVALID") as raised:

@@ -20,11 +20,11 @@ REJECTING = Fault(unit=0, family="partition", shape="isolate", on="one", at="1s"
 
 
 def generated_faults(**options: Any) -> set[tuple[str, bool]]:
-    tests = (Test(seed=seed, **{"system": "etcd", "world": "simulated", "time": "5s"} | options) for seed in range(40))
+    tests = (Test(seed=seed, **{"system": "etcd", "mode": "simulated", "time": "5s"} | options) for seed in range(40))
     return {(fault.family, fault.reject) for test in tests for fault in plan_of(test).faults}
 
 
-@pytest.mark.parametrize("options", [{}, {"world": "local", "network": "proxies"}])
+@pytest.mark.parametrize("options", [{}, {"mode": "real", "network": "proxies"}])
 def test_a_store_gets_resets_and_both_kinds_of_partition(options: dict[str, Any]) -> None:
     assert generated_faults(**options) >= {("partition", True), ("partition", False), ("packets.reset", False)}
 
@@ -39,7 +39,7 @@ def test_named_faults_get_no_resets() -> None:
     assert generated_faults(faults="partition") == {("partition", True), ("partition", False)}
 
 
-@pytest.mark.parametrize("options", [{"planner": 6}, {"system": "raft"}, {"world": "local", "network": "nftables"}])
+@pytest.mark.parametrize("options", [{"planner": 6}, {"system": "raft"}, {"mode": "real", "network": "nftables"}])
 def test_earlier_planners_and_other_networks_get_neither(options: dict[str, Any]) -> None:
     assert generated_faults(**options).isdisjoint({("partition", True), ("packets.reset", False)})
 

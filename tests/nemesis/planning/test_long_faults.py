@@ -33,7 +33,7 @@ cluster = external("cluster", "replicas of two kinds", Cluster(), workloads=("re
 
 def long_plans(system: str = "shop", **options: Any) -> list[Plan]:
     """No other plan names its servers."""
-    plans = (plan_of(Test(f"{__name__}:{system}", seed=seed, **{"world": "simulated"} | options)) for seed in SEEDS)
+    plans = (plan_of(Test(f"{__name__}:{system}", seed=seed, **{"mode": "simulated"} | options)) for seed in SEEDS)
     return [
         plan
         for plan in plans

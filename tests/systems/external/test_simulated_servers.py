@@ -15,7 +15,7 @@ from splitbrain.support.units import MILLISECOND, SECOND
 pytestmark = [pytest.mark.servers, pytest.mark.slow, pytest.mark.real_time]
 
 Installed = Callable[[str], dict[str, str]]
-SHORT: dict[str, Any] = {"world": "simulated", "seed": 1, "rate": 20, "keys": 1}
+SHORT: dict[str, Any] = {"mode": "simulated", "seed": 1, "rate": 20, "keys": 1}
 ISOLATION = Fault(unit=0, family="partition", shape="isolate", on="primaries", at=300 * MILLISECOND, lasts=5 * SECOND)
 
 

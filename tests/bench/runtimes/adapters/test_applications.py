@@ -20,7 +20,7 @@ from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.model.failure import cause
 from splitbrain.reports.trace.storage import read_trace
 
-SHORT: dict[str, Any] = {"world": "simulated", "seed": 1, "faults": "none", "time": "1s"}
+SHORT: dict[str, Any] = {"mode": "simulated", "seed": 1, "faults": "none", "time": "1s"}
 
 
 def simulated(name: str, **options: Any) -> RunResult:

@@ -340,7 +340,7 @@ def test_a_missing_program_is_an_error_that_says_what_to_install() -> None:
     ("other", "error"),
     [
         ({"faults": "partition"}, "partition needs a network that supports partitions: use --mode "),
-        ({"world": "simulated", "faults": "cpu.slow"}, "cpu.slow: not supported in simulated mode; use --mode real"),
+        ({"mode": "simulated", "faults": "cpu.slow"}, "cpu.slow: not supported in simulated mode; use --mode real"),
         ({"options": (("reads", "some"),)}, "has no option 'reads': none are defined"),
     ],
 )

@@ -24,7 +24,7 @@ from splitbrain.support.units import MILLISECOND, SECOND
 pytestmark = needs_tracer
 
 SERVER = Path(__file__).resolve().parents[3] / "helpers" / "single_server"
-SHORT: dict[str, Any] = {"world": "simulated", "seed": 1, "faults": "none", "time": "1s", "rate": 20}
+SHORT: dict[str, Any] = {"mode": "simulated", "seed": 1, "faults": "none", "time": "1s", "rate": 20}
 
 
 @pytest.fixture(autouse=True)
@@ -112,7 +112,7 @@ def test_a_run_of_a_series_that_passes_is_the_whole_run() -> None:
 
 @pytest.mark.parametrize(
     ("system", "given"),
-    [("raft", {}), ("etcd", {"world": "local"}), ("etcd", {"world": "simulated", "workload": "set"})],
+    [("raft", {}), ("etcd", {"mode": "real"}), ("etcd", {"mode": "simulated", "workload": "set"})],
 )
 def test_a_series_changes_no_test_that_is_cheap_or_in_real_time_or_checked_only_at_its_end(
     system: str, given: dict[str, Any]
@@ -167,7 +167,7 @@ def test_a_wrong_listening_address_is_reported() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("world", ["local", "simulated"])
+@pytest.mark.parametrize("world", ["real", "simulated"])
 def test_an_error_in_prepare_is_an_adapter_error(world: str) -> None:
     with pytest.raises(ContractError, match="prepare for n1: ValueError: no settings"):
         simulated("unprepared", mode=world, network="loopback")
@@ -204,10 +204,10 @@ def test_a_failure_in_real_time_suggests_the_simulator_if_that_has_its_faults(fa
 
 @pytest.mark.parametrize(
     ("system", "given", "rate"),
-    [("etcd", {}, 50), ("etcd", {"world": "local"}, 300), ("etcd", {"rate": 300}, 300), ("s3", {}, 30)],
+    [("etcd", {}, 50), ("etcd", {"mode": "real"}, 300), ("etcd", {"rate": 300}, 300), ("s3", {}, 30)],
 )
 def test_a_simulated_database_has_a_lower_default_rate(system: str, given: dict[str, Any], rate: int) -> None:
-    test = Test(system, **{"world": "simulated", "network": "loopback", **given})
+    test = Test(system, **{"mode": "simulated", "network": "loopback", **given})
     assert test.rate == rate
     assert eval(repr(test)) == test
 

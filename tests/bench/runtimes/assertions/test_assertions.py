@@ -275,13 +275,13 @@ def test_a_service_in_real_time() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("world", ["local", pytest.param("simulated", marks=needs_tracer)])
+@pytest.mark.parametrize("world", ["real", pytest.param("simulated", marks=needs_tracer)])
 @pytest.mark.parametrize("variant", ["correct", "forgetful"])
 def test_a_program_of_maelstrom_with_the_sdk(world: str, variant: str) -> None:
     """The SDK prints a line on standard output, where the messages are."""
     node = shlex.join([sys.executable, str(SERVERS / "echo.py"), variant])
     options = around_a_restart("n0", Request("ping", None, "one", 0, at=0), Request("ping", None, "two", 0))
-    options |= {"world": world, "workload": "echo", "servers": 1, "beyond_tolerance": True}
+    options |= {"mode": world, "workload": "echo", "servers": 1, "beyond_tolerance": True}
     result = run("maelstrom", "recorded", binaries={"node": node}, **options)
     assert assertions_met(result) == {"an echo is asked for": True, "the count is that of the file": True}
     servers = read_servers(Path("recorded"))

@@ -41,7 +41,7 @@ def run_node(program: str, workload: str, **more: object) -> RunResult:
             "system": "maelstrom",
             "workload": workload,
             "seed": 1,
-            "world": "local",
+            "mode": "real",
             "faults": "none",
             "operations": 60,
             "rate": 200,

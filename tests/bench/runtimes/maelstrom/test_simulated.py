@@ -45,7 +45,7 @@ for line in sys.stdin:
 
 
 def simulated(program: str, directory: str | None = None, **options: Any) -> RunResult:
-    options = {"seed": 1, "servers": 2, "time": "1s", "faults": "none", "world": "simulated", **options}
+    options = {"seed": 1, "servers": 2, "time": "1s", "faults": "none", "mode": "simulated", **options}
     return splitbrain.run("maelstrom", directory, binaries={"node": program}, **options)
 
 
@@ -137,7 +137,7 @@ def test_a_program_that_ends_has_crashed() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("world", ["simulated", "local"])
+@pytest.mark.parametrize("world", ["simulated", "real"])
 def test_a_program_has_crashed_although_its_child_keeps_the_output(world: str) -> None:
     program = echo_command("os._exit(3) if os.fork() else __import__('time').sleep(1000)")
     result = simulated(program, servers=1, mode=world, timeout="5s")

@@ -329,12 +329,12 @@ def test_an_unsupported_machine_reports_the_reason(root: Path, monkeypatch: pyte
     [
         ({"network": "namespaces"}, "--network namespaces requires --mode real"),
         (
-            {"world": "local", "network": "pigeons"},
+            {"mode": "real", "network": "pigeons"},
             "unknown network 'pigeons': choose from loopback",
         ),
         ({"faults": "packets.loss"}, "simulated mode does not support packets.loss: use --mode real --network prox"),
         (
-            {"faults": "packets.corrupt,kill", "world": "local"},
+            {"faults": "packets.corrupt,kill", "mode": "real"},
             "--network loopback does not support packets.corrupt: .*use --mode real --network namespaces$",
         ),
         (

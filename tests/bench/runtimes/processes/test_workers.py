@@ -180,7 +180,7 @@ def test_members_change_only_where_the_adapter_has_the_methods():
 @pytest.mark.long
 @needs_tracer
 def test_a_server_at_another_port_is_refused_and_one_that_opens_its_port_late_is_not():
-    options = {"seed": 1, "faults": "none", "operations": 20, "clients": 2, "world": "simulated"}
+    options = {"seed": 1, "faults": "none", "operations": 20, "clients": 2, "mode": "simulated"}
     with pytest.raises(ContractError, match="n1 listens at 9001, not at 7000"):
         run("adapters:of_Lazy", **options)
     assert run("adapters:of_LazyAndSlow", **options)

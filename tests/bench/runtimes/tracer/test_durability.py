@@ -89,7 +89,7 @@ def test_a_maelstrom_program_can_lose_its_whole_disk() -> None:
 
 
 def database(variant: str, schedule: list[Fault], **options: Any) -> RunResult:
-    given = {"world": "simulated", "seed": 1, "time": "3s", "rate": 50, "keys": 1, "trials": False}
+    given = {"mode": "simulated", "seed": 1, "time": "3s", "rate": 50, "keys": 1, "trials": False}
     return run(f"variants:{variant}", schedule=schedule, beyond_tolerance=True, **given | options)
 
 
@@ -157,7 +157,7 @@ def test_a_warning_names_the_files_that_a_power_failure_cannot_test(variant: str
     assert [each.rpartition(": ")[2] for each in warnings if "mapped files" in each] == files
 
 
-@pytest.mark.parametrize(("world", "says"), [("simulated", "unsynced changes of n1/"), ("local", "only killed")])
+@pytest.mark.parametrize(("world", "says"), [("simulated", "unsynced changes of n1/"), ("real", "only killed")])
 def test_torn_writes_happen_or_their_absence_is_reported(world: str, says: str) -> None:
     torn = Fault(family="disk.torn", on="n1", at="500ms", lasts="100ms")
     swarm = Test("variants:plain", mode=world, seed=1, time="1s", rate=50, beyond_tolerance=True)
