@@ -22,7 +22,6 @@ from splitbrain.bench.checking.command_result import RUNS_PER_INCONCLUSIVE
 from splitbrain.bench.cli.commands import COMMANDS, cli
 from splitbrain.bench.cli.new import TEMPLATES
 from splitbrain.bench.definition import catalogue
-from splitbrain.bench.definition.keywords import KEYWORD_OF_FIELD
 from splitbrain.bench.definition.test import OPTIONS, Arguments
 from splitbrain.bench.runner.preparation import prepare
 from splitbrain.checkers.anomaly_names import ANOMALIES, anomaly_name
@@ -40,7 +39,7 @@ BOUNDS = re.compile(r"\s*\[(\d+<=)?x[<>]=?\d+\]|; (\d+<=)?x[<>]=?\d+(?=\])")
 EXAMPLE = re.compile(r"^>>> .*(?:\n.+)*", re.MULTILINE)
 REFERENCE = re.compile(r"docs/reference/(\w+\.md#([\w-]+))")
 AS_FOR_EXTERNAL = "As for `external`."
-OPTION_KEYWORDS = {KEYWORD_OF_FIELD.get(name, name) for name, option in OPTIONS.items() if option.help}
+OPTION_KEYWORDS = {name for name, option in OPTIONS.items() if option.help}
 
 IN_FULL = {
     "Run and check": ("run", "verify", "seeds", "check", "load"),
@@ -126,9 +125,11 @@ def api() -> str:
             description = EXAMPLE.sub(r"```pycon\n\g<0>\n```", description)
             sections += [f"### {name}", description, _members(value) if name in INTERFACES else _arguments(value)]
     shown = {name for names in IN_FULL.values() for name in names}
+    imports = (node for node in ast.parse(inspect.getsource(splitbrain)).body if isinstance(node, ast.ImportFrom))
+    folders = {alias.name: node.module.partition(".")[0] for node in imports for alias in node.names}
     rows: dict[str, list[str]] = {subject: [] for subject in SUBJECTS.values()}
-    for name in sorted(splitbrain._HOME.keys() - shown - {"Database"}, key=lambda name: (name.lower(), name)):
-        rows[SUBJECTS[splitbrain._HOME[name].partition(".")[0]]].append(f"`{name}`")
+    for name in sorted({*splitbrain.__all__} - shown, key=lambda name: (name.lower(), name)):
+        rows[SUBJECTS[folders[name]]].append(f"`{name}`")
     others = _table(("subject", "names"), [(subject, ", ".join(names)) for subject, names in rows.items()])
     text = "\n\n".join(filter(None, [*sections, "## Other names", others]))
     return REFERENCE.sub(lambda path: f"[{path[2].replace('-', ' ')}]({path[1]})", text)
@@ -139,8 +140,8 @@ def faults() -> str:
     return _table(("fault", "what happens"), [(f"`{name}`", does) for name, does in meanings.items()])
 
 
-def faults_by_world() -> str:
-    """Asks the kind of each world to prepare a test with each fault. Nothing is started."""
+def faults_by_mode() -> str:
+    """Asks the kind of each mode to prepare a test with each fault. Nothing is started."""
     with tempfile.TemporaryDirectory() as folder, patch.object(sys, "path", [str(TEMPLATES / "service"), *sys.path]):
         (cluster := Path(folder, "cluster.toml")).write_text(CLUSTER)
         nodes, hosts = tuple(catalogue.SYSTEMS), {"remote": ["a", "b", "c"]}
@@ -151,7 +152,7 @@ def faults_by_world() -> str:
         adapter.system = splitbrain.service(
             "s", adapter.store.main, adapter.Session, tolerance=promises, liveness=10**9, leads=_leads
         )
-        worlds: dict[str, tuple[Sequence[str], dict[str, Any]]] = {
+        modes: dict[str, tuple[Sequence[str], dict[str, Any]]] = {
             "simulated nodes": (nodes, {}),
             "simulated service": (("tested:system",), {}),
             "simulated Maelstrom": (("maelstrom_restarts",), {"binaries": {"": sys.executable}, "mode": "simulated"}),
@@ -166,10 +167,10 @@ def faults_by_world() -> str:
         }
         rows: dict[tuple[str, ...], list[str]] = {}
         for name in (*FAMILIES, *PATTERNS):
-            cells = tuple("✓" if _accepts(name, *world) else "" for world in worlds.values())
+            cells = tuple("✓" if _accepts(name, *mode) else "" for mode in modes.values())
             rows.setdefault(cells, []).append(f"`{name}`")
-    assert all(map(any, zip(*rows, strict=True))), "a world has refused every test"
-    return _table(("faults", *worlds), [(", ".join(names), *cells) for cells, names in rows.items()])
+    assert all(map(any, zip(*rows, strict=True))), "a mode has refused every test"
+    return _table(("faults", *modes), [(", ".join(names), *cells) for cells, names in rows.items()])
 
 
 def shapes() -> str:
@@ -211,7 +212,7 @@ PARTS: dict[str, Callable[[], str]] = {
     part.__name__: part
     for part in (
         *(commands, api),
-        *(faults, faults_by_world, shapes),
+        *(faults, faults_by_mode, shapes),
         *(levels, anomalies, transaction_anomalies),
         tolerated_reasons,
     )
@@ -266,7 +267,7 @@ def _arguments(value: Callable[..., object]) -> str:
 def _labels(value: Callable[..., object]) -> dict[str, str]:
     """Each argument's name, type and default. A default of None is not repeated in the type."""
     types = _written_types(value)
-    omitted = {*KEYWORD_OF_FIELD, *INTERNAL_FIELDS.get(value.__name__, ())}  # Former names and internal fields.
+    omitted = INTERNAL_FIELDS.get(value.__name__, ())
     labels = {}
     for name, parameter in inspect.signature(value).parameters.items():
         if parameter.kind is parameter.VAR_KEYWORD:

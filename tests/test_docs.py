@@ -16,7 +16,6 @@ import splitbrain
 from splitbrain import check
 from splitbrain.bench.cli.campaign_file import read
 from splitbrain.bench.definition.catalogue import PROGRAMS, SYSTEMS, system
-from splitbrain.bench.definition.keywords import KEYWORD_OF_FIELD
 from splitbrain.bench.runner.preparation import prepare
 from splitbrain.nemesis.family import FAMILIES
 from splitbrain.nemesis.fault import TriggerEvent
@@ -165,7 +164,7 @@ def test_each_argument_in_the_api_has_a_type_a_default_and_a_meaning() -> None:
     assert "- **`groups`** (`Mapping[str, Tolerance]`, required): " in sections["FaultModel"]
     assert {"System", "Deployment", "FaultModel", "Node"} <= sections.keys()
     assert "| `set_timer(name, delay, *args)` |" in sections["Context"]
-    omitted = {*KEYWORD_OF_FIELD, "open_ended", "pins_operations", "holds", "traced", "sockets"}
+    omitted = {"open_ended", "pins_operations", "holds", "traced", "sockets"}
     for name in sections.keys() - {"Adapter", "Node", "ClientNode", "Context", "Storage", "Message", "Monitor"}:
         items = re.findall(r"^- \*\*`([\w*]+)`\*\*(.*?): (.*)", sections[name], re.MULTILINE)
         parameters = inspect.signature(getattr(splitbrain, name)).parameters

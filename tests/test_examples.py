@@ -68,7 +68,7 @@ def test_examples_print_what_the_manual_shows(
         assert cli(command).exit_code == 0
     for path in Path().glob("*.py"):  # Other tests import modules with these names.
         monkeypatch.delitem(sys.modules, path.stem, raising=False)
-    session |= {name: getattr(splitbrain, name) for name in splitbrain._HOME.keys() & re.findall(r"\w+", source)}
+    session |= {name: getattr(splitbrain, name) for name in {*splitbrain.__all__} & {*re.findall(r"\w+", source)}}
     test = doctest.DocTestParser().get_doctest(source, {}, "examples", None, 0)
     test.globs = session  # Not a copy, because a system must be importable from its module.
     assert_passes(test)

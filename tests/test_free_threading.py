@@ -1,4 +1,4 @@
-"""Free-threaded Python keeps its GIL off, and lacks two packages. `.ci/long pythons` runs these tests on it."""
+"""Free-threaded Python keeps its GIL off, and lacks two packages. `.ci/long free_threading` runs these tests on it."""
 
 import subprocess
 import sys

@@ -54,8 +54,12 @@ MAY_LOAD_LATE = {
     "bench/definition/catalogue.py": ("bench.workloads.", "bench.labs.", "bench.applications.", "bench.runtimes."),
     "bench/pipeline/run_result.py": ("bench.pipeline.run",),
     "bench/definition/user_files.py": ("bench.applications.",),
+    "bench/definition/workload.py": ("bench.definition.catalogue",),
+    "checkers/models/catalogue.py": ("checkers.data_types.", "checkers.streams."),
+    "nemesis/fault.py": ("nemesis.family",),
+    "systems/database.py": ("systems.external.catalogue",),
 }
-"""The only upward references: convenience methods such as `History.plot`, and the look-up of systems by name."""
+"""The only upward references, all lazy: convenience methods such as `History.plot`, and look-ups by name."""
 PRODUCT_TESTS = {
     "a lab": (
         r"\.lab\b|\bis_lab\b|\blab (is|and|or|else)\b|isinstance\([^)]*Lab",
@@ -123,7 +127,7 @@ def statements(path: Path) -> Iterator[ast.AST]:
 
 @cache
 def import_statements() -> list[tuple[Path, ast.ImportFrom]]:
-    """Each `from … import` of the source, also in functions and for types, with its file."""
+    """Each `from … import` of the source, with its file."""
     nodes = ((path, node) for path in MODULES for node in statements(path))
     return [(path, node) for path, node in nodes if isinstance(node, ast.ImportFrom)]
 
@@ -140,14 +144,21 @@ def imports() -> list[tuple[str, tuple[str, ...], tuple[str, ...]]]:
             module = tuple(named[1:])
         else:
             continue
+        if node.is_lazy and may_load_late(path, ".".join(module)):
+            continue
         place = f"{path.relative_to(ROOT)}:{node.lineno}"
         found += [(place, name_of(path), (*module, alias.name)) for alias in node.names]
     for path, home, package in late_names():
         file = path.relative_to(ROOT).as_posix()
         name = importlib.util.resolve_name(home.partition(":")[0], package).removeprefix("splitbrain.")
-        if not name.startswith(MAY_LOAD_LATE.get(file, ())):
+        if not may_load_late(path, name):
             found.append((f"{file}: {home}", name_of(path), tuple(name.split("."))))
     return found
+
+
+def may_load_late(importer: Path, module: str) -> bool:
+    allowed = MAY_LOAD_LATE.get(importer.relative_to(ROOT).as_posix(), ())
+    return module.removeprefix("splitbrain.").startswith(allowed)
 
 
 def late_names() -> Iterator[tuple[Path, str, str]]:
@@ -227,18 +238,29 @@ def test_no_files_of_histories_import_each_other_in_a_circle() -> None:
     assert not [files for files in networkx.strongly_connected_components(graph) if len(files) > 1]
 
 
-def runtime_imports(node: ast.AST, package: str) -> Iterator[str]:
-    """Yield the dotted names that the code imports, including in functions, but not under `if TYPE_CHECKING`."""
-    if isinstance(node, ast.Import):
-        yield from (alias.name for alias in node.names)
-    elif isinstance(node, ast.ImportFrom):
-        module = importlib.util.resolve_name("." * node.level + (node.module or ""), package)
-        yield from (f"{module}.{alias.name}" for alias in node.names)
-    elif not isinstance(node, ast.expr):
-        is_for_types = isinstance(node, ast.If) and getattr(node.test, "id", "") == "TYPE_CHECKING"
-        children = node.orelse if is_for_types else ast.iter_child_nodes(node)
-        for child in children:
-            yield from runtime_imports(child, package)
+def names_in(*nodes: ast.AST) -> set[str]:
+    return {each.id for node in nodes for each in ast.walk(node) if isinstance(each, ast.Name)}
+
+
+def names_outside_annotations(node: ast.AST) -> Iterator[str]:
+    if isinstance(node, ast.Name):
+        yield node.id
+    elif not isinstance(node, ast.TypeAlias):
+        annotations = getattr(node, "annotation", None), getattr(node, "returns", None)
+        for child in ast.iter_child_nodes(node):
+            if child not in annotations:
+                yield from names_outside_annotations(child)
+
+
+def runtime_imports(path: Path, package: str) -> Iterator[str]:
+    """Yield the dotted names that the code imports, except lazy ones that are only annotations or may load late."""
+    used = set(names_outside_annotations(syntax_tree(path)))
+    for node in statements(path):
+        if isinstance(node, ast.ImportFrom):
+            module = importlib.util.resolve_name("." * node.level + (node.module or ""), package)
+            for alias in node.names:
+                if not node.is_lazy or ((alias.asname or alias.name) in used and not may_load_late(path, module)):
+                    yield f"{module}.{alias.name}"
 
 
 @pytest.mark.slow
@@ -249,11 +271,49 @@ def test_no_runtime_import_cycles() -> None:
     graph = networkx.DiGraph()
     for importer, path in modules.items():
         package = ".".join(("splitbrain", *name_of(path)[:-1]))
-        for name in runtime_imports(syntax_tree(path), package):
+        for name in runtime_imports(path, package):
             graph.add_edge(importer, name if name in modules else name.rpartition(".")[0])
     call_time_import = ("splitbrain.bench.runner.preparation", "splitbrain.bench.runner.suite_length")
     assert graph.has_edge(*call_time_import)
     assert not [cycle for cycle in networkx.strongly_connected_components(graph) if len(cycle) > 1]
+
+
+@pytest.mark.slow
+def test_no_function_imports() -> None:
+    """The exceptions run in an older Python, or load modules on purpose at that moment."""
+    exceptions = ("bench/runtimes/tracer/lines/python_hook.py", "bench/cli/run.py")
+    for path in MODULES:
+        for function in (node for node in statements(path) if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)):
+            has_import = any(isinstance(node, ast.Import | ast.ImportFrom) for node in ast.walk(function))
+            assert not has_import or path.relative_to(ROOT).as_posix() in exceptions, f"{path}:{function.lineno}"
+
+
+def lazy_imports(path: Path) -> set[str]:
+    nodes = (node for node in syntax_tree(path).body if getattr(node, "is_lazy", False))
+    return {(alias.asname or alias.name).partition(".")[0] for node in nodes for alias in node.names}
+
+
+@pytest.mark.slow
+def test_no_field_resolves_a_lazy_import() -> None:
+    """A Struct or dataclass evaluates the annotations of its fields when it is defined, unless they are quoted."""
+    for path in MODULES:
+        classes = (node for node in statements(path) if isinstance(node, ast.ClassDef))
+        members = (member for node in classes if node.bases or node.decorator_list for member in node.body)
+        annotations = (member.annotation for member in members if isinstance(member, ast.AnnAssign))
+        assert not names_in(*annotations) & lazy_imports(path), path
+
+
+@pytest.mark.slow
+@pytest.mark.sample
+def test_every_lazy_import_of_our_own_code_resolves() -> None:
+    """The type checker accepts a name that only a stub of a native module has."""
+    for path, node in import_statements():
+        package = ".".join(("splitbrain", *name_of(path)[:-1]))
+        module = importlib.util.resolve_name("." * node.level + (node.module or ""), package)
+        if node.is_lazy and module.startswith("splitbrain") and importlib.util.find_spec(module):
+            names = [alias.name for alias in node.names]
+            imported = __import__(module, fromlist=names)
+            assert all(hasattr(imported, name) for name in names), f"{path}:{node.lineno}"
 
 
 @pytest.mark.slow

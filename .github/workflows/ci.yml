@@ -13,24 +13,16 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        python: ["3.11", "3.12", "3.13", "3.14"]
-        step: [test, slow, real_time]
-        include:
-          - {python: "3.11", step: lint}
-          - {python: "3.11", step: front_end}
-          - {python: "3.11", step: workflows}
-          - {python: "3.11", step: docs}
-          - {python: "3.11", step: servers}
-          - {python: "3.11", step: containers}
-          - {python: "3.11", step: confined}
-          - {python: "3.11", step: glibc}
-          - {python: "3.11", step: packages}
-          - {python: "3.14", step: packages}
+        step: [test, slow, real_time, lint, front_end, workflows, docs, servers, containers, confined, glibc, packages]
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-python@v6
         with:
-          python-version: ${{ matrix.python }}
+          python-version-file: .python-version
+      - uses: actions/setup-node@v6
+        if: matrix.step == 'front_end'
+        with:
+          node-version-file: package.json
       - uses: mamba-org/setup-micromamba@v3
         if: contains(fromJSON('["servers", "containers", "glibc", "workflows"]'), matrix.step)
       - name: Let ordinary users make namespaces, as Debian does
@@ -43,7 +35,7 @@ jobs:
       - uses: actions/checkout@v6
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.11"
+          python-version-file: .python-version
       - run: pip install .
       - run: splitbrain new demo --kind store && cd demo && splitbrain run kvstore.py --operations 50 --seed 1
   arm64: # the smoke test of .ci/arm64, on real hardware
@@ -53,7 +45,7 @@ jobs:
       - uses: actions/checkout@v6
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.11"
+          python-version-file: .python-version
       - name: Let ordinary users make namespaces, as Debian does
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: pip install -e '.[test]'
@@ -64,16 +56,12 @@ jobs:
   services:
     runs-on: ubuntu-24.04
     timeout-minutes: 15
-    strategy:
-      fail-fast: false
-      matrix:
-        python: ["3.11", "3.14"]
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-python@v6
         id: python
         with:
-          python-version: ${{ matrix.python }}
+          python-version-file: .python-version
       - name: Get the tests of this Python
         uses: actions/checkout@v6
         with:
@@ -90,11 +78,10 @@ jobs:
       fail-fast: false
       matrix:
         os: [macos-latest, windows-latest]
-        python: ["3.11", "3.14"]
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-python@v6
         with:
-          python-version: ${{ matrix.python }}
+          python-version-file: .python-version
       - run: pip install . pytest pytest-timeout pytest-xdist
       - run: pytest -ra --noconftest -m "slow or not slow" tests/bench/cli/test_other_platforms.py tests/support/test_durations.py

@@ -14,17 +14,14 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        python: ["3.11"]
-        step: [power_failures, real_time, servers, containers, file_systems, conda, pythons, url, lowest, confined, wine]
-        include:
-          - {python: "3.14", step: url}
+        step: [power_failures, real_time, servers, containers, file_systems, conda, free_threading, url, lowest, confined, wine]
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-python@v6
         with:
-          python-version: ${{ matrix.python }}
+          python-version-file: .python-version
       - uses: mamba-org/setup-micromamba@v3
-        if: contains(fromJSON('["servers", "containers", "conda", "pythons", "lowest", "wine"]'), matrix.step)
+        if: contains(fromJSON('["servers", "containers", "conda", "free_threading", "lowest", "wine"]'), matrix.step)
       - name: Let ordinary users make namespaces, as Debian does
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: bash .ci/long ${{ matrix.step }}
@@ -39,7 +36,7 @@ jobs:
       - uses: actions/checkout@v6
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.11"
+          python-version-file: .python-version
       - name: Let ordinary users make namespaces, as Debian does
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: bash .ci/long sweeps
@@ -56,11 +53,11 @@ jobs:
       - uses: actions/checkout@v6
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.11"
+          python-version-file: .python-version
       - name: Let ordinary users make namespaces, as Debian does
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - name: Keep random addresses out of the sanitizers' shadow memory
         run: sudo sysctl vm.mmap_rnd_bits=28
-      - run: bash .ci/install tshark
+      - run: bash .ci/install tshark libpython3.12-testsuite
       - run: pip install -e '.[test,databases]'
       - run: bash .ci/sanitize ${{ matrix.step }}

@@ -20,8 +20,8 @@ jobs:
       - uses: actions/checkout@v6
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.12"
-      - run: pip install "cibuildwheel>=3,<4"
+          python-version-file: .python-version
+      - run: pip install "cibuildwheel>=4.4,<5"
       - run: cibuildwheel --output-dir dist
       - uses: actions/upload-artifact@v7
         with:

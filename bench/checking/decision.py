@@ -65,7 +65,7 @@ class Observed(Struct, frozen=True):
 class Decision(Struct, frozen=True):
     """The outcome of a run. `unconfirmed_failure` names the failure that keeps an inconclusive run from passing."""
 
-    grade: Grade
+    grade: "Grade"  # noqa: UP037
     sentence: str = ""
     code: str = ""
     unconfirmed_failure: str = ""

@@ -38,7 +38,7 @@ class Verdicts(Struct, frozen=True):
     """
 
     verdicts: tuple[Verdict, ...]
-    graded: Graded | None = None
+    graded: "Graded | None" = None  # noqa: UP037
     next: str = ""
     interrupted: bool = False
     notes: tuple[str, ...] = ()

@@ -57,7 +57,7 @@ class Workload:
 
     name: str
     summary: str
-    calls: Callable[[Test, random.Random], Calls]
+    calls: "Callable[[Test, random.Random], Calls]"  # noqa: UP037
     checkers: tuple[Checker, ...]
     interval: int = 30 * MILLISECOND
     weaker: Mapping[str, tuple[Checker, ...]] = field(default_factory=dict)
@@ -66,7 +66,7 @@ class Workload:
     expires: bool = False
     """Whether skipping time may legitimately change data or responses, for example through retention."""
     # The last two fields are for applications: compose files whose operations are the user's test programs.
-    measure_suite: Callable[[Test], Test | None] | None = None
+    measure_suite: "Callable[[Test], Test | None] | None" = None  # noqa: UP037
     """If the test is one long operation, returns a test that runs only that operation, without faults."""
     sudden_ends: float = 0
     """The fraction of an application's runs that may go from the faults straight to the checks."""

@@ -140,7 +140,7 @@ class RunResult:
         """The names of the failed checks: checkers, invariants, `liveness` or `crash`. Empty if none failed."""
         return failed_checks(self.record, (each.checker for each in self.verdicts if each.validity is Validity.INVALID))
 
-    def happens_before(self) -> nx.DiGraph[int]:
+    def happens_before(self) -> "nx.DiGraph[int]":  # noqa: UP037 (It is generic only for type checkers.)
         """Return the happens-before graph of a simulated run of Python code (Lamport 1978).
 
         Events are numbered in order and have a `node`, `time`, `kind` and `subject`, such as the message. `invoke` and

@@ -16,7 +16,7 @@ from ..definition.network_names import CAPTURING, FAULTS_BY_NETWORK, NETWORKS
 from ..definition.test import Test
 
 USE_LINUX_ADVICE: Final = "use Linux in a container, a virtual machine or WSL"
-CONTAINER_COMMAND: Final = 'docker run -it -v "$PWD:/src" -w /src python:3.12 bash'
+CONTAINER_COMMAND: Final = 'docker run -it -v "$PWD:/src" -w /src python:3.15 bash'
 """The manual's command for macOS (docs/install.md)."""
 
 BASIC_PRIMITIVES: Final = frozenset({Primitive.SERVERS, Primitive.CLIENTS, Primitive.ADMIN})

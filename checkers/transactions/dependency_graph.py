@@ -21,7 +21,7 @@ type _Edge = tuple[int, int, str, int]
 """Two transactions, the kind of their dependency, and the number of its key."""
 
 
-def dependency_graph(history: History) -> nx.MultiDiGraph[int]:
+def dependency_graph(history: History) -> "nx.MultiDiGraph[int]":  # noqa: UP037 (It is generic only for type checkers.)
     """The transactions that took effect, with their `ww`, `wr` and `rw` dependencies (Adya 1999).
 
     A node is the index of a transaction in the history, and has its `process`, `outcome` and `steps`. Two nodes have at

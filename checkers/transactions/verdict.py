@@ -54,7 +54,7 @@ class LevelVerdict(Struct, frozen=True):
     level: str
     validity: Validity
     reason: str = ""
-    anomaly: Anomaly | None = None
+    anomaly: "Anomaly | None" = None  # noqa: UP037
 
     @property
     def clause(self) -> str:
@@ -69,7 +69,7 @@ class IsolationVerdict(Struct, frozen=True, dict=True):
 
     transactions: Transactions
     levels: Mapping[str, LevelVerdict]
-    further: tuple[Anomaly, ...] = ()
+    further: "tuple[Anomaly, ...]" = ()  # noqa: UP037
     """Anomalies in addition to the first one of each level."""
 
     @property

@@ -33,5 +33,5 @@ class Violation(Struct, frozen=True):
     """
     tangle: tuple[int, ...] = ()  # Transactions that violate `level` in every order of their writes.
     level: str = ""
-    anomaly: Anomaly | None = None
+    anomaly: "Anomaly | None" = None  # noqa: UP037
     """The anomaly, if the search has named it itself."""

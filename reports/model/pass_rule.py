@@ -43,7 +43,7 @@ class PlainOutcome(NamedTuple):
 
     grade: str
     reason_code: str = ""
-    doubts: tuple[Doubt, ...] = ()
+    doubts: "tuple[Doubt, ...]" = ()  # noqa: UP037
     unconfirmed_failure: str = ""
 
 

@@ -29,4 +29,4 @@ class InconclusiveReason(Struct, frozen=True):
 
     sentence: str
     code: str = ""
-    grade: Grade = "unknown"
+    grade: "Grade" = "unknown"  # noqa: UP037

@@ -1,7 +1,7 @@
-"""Keeps freezegun from resolving our lazy imports.
+"""Hides lazy imports from the tools that read each name that `dir` lists, and would thereby resolve them.
 
-After it has replaced `datetime`, freezegun reads each name that `dir` lists for each loaded module. That would import
-the code of every feature with a false clock, and pandas then crashes.
+pytest does so for a plug-in. freezegun does so for all loaded modules, after it has replaced `datetime`: that would
+import the code of every feature with a false clock, and pandas then crashes.
 
 The pytest plug-in loads this module, so it imports only modules that are already loaded.
 """
@@ -16,6 +16,10 @@ def unresolved(namespace: dict[str, object]) -> list[str]:
     return sorted(name for name, value in namespace.items() if isinstance(value, LazyImportType))
 
 
+def resolved(namespace: dict[str, object]) -> list[str]:
+    return list(namespace.keys() - unresolved(namespace))
+
+
 def package_dir(namespace: dict[str, object]) -> list[str]:
     """List the names of the package `splitbrain`. For freezegun, hide the unresolved names of all our modules.
 
@@ -26,9 +30,5 @@ def package_dir(namespace: dict[str, object]) -> list[str]:
         return list(namespace)
     for name, module in sys.modules.copy().items():
         if name.startswith("splitbrain.") and module is not None:
-            vars(module).setdefault("__dir__", partial(_resolved, vars(module)))
-    return _resolved(namespace)
-
-
-def _resolved(namespace: dict[str, object]) -> list[str]:
-    return list(namespace.keys() - unresolved(namespace))
+            setattr(module, "__dir__", partial(resolved, vars(module)))  # noqa: B010
+    return resolved(namespace)

@@ -250,7 +250,7 @@ class TcpProtocol(StoreProtocol, ABC):
     """A protocol with one response for each request on a TCP connection."""
 
     keep_alive: bool = True
-    tls: Tls | None = None
+    tls: "None | Tls" = None  # noqa: UP037, RUF036
 
     def __post_init__(self) -> None:
         super().__post_init__()

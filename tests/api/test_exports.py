@@ -25,7 +25,6 @@ NAMES = [
     "Context",
     "ContractError",
     "CourseLab",
-    "Database",
     "Deployment",
     "Effect",
     "Event",
@@ -104,46 +103,8 @@ NAMES = [
 ]
 
 
-LATER = {
-    "CombinedStep",
-    "NarrowStep",
-    "Adapter",
-    "Command",
-    "CourseLab",
-    "Http",
-    "Tls",
-    "Knob",
-    "Lines",
-    "Process",
-    "Recorder",
-    "Redis",
-    "Response",
-    "store",
-    "ANY",
-    "Aim",
-    "Check",
-    "Group",
-    "SECOND",
-    "Scene",
-    "Stalls",
-    "minority",
-    "Mix",
-    "Outline",
-    "PerKey",
-    "Plan",
-    "Repeat",
-    "campaign_results",
-    "dependency_graph",
-    "seeds",
-    "service",
-    "verify",
-}
-"""What a star import leaves out, since it did not give it at first."""
-
-
 def test_public_names_match_the_expected_list() -> None:
-    assert sorted({*splitbrain.__all__, *LATER}) == NAMES
-    assert not LATER & {*splitbrain.__all__}
+    assert splitbrain.__all__ == NAMES
 
 
 def test_every_name_loads_and_is_listed() -> None:
@@ -155,10 +116,10 @@ def test_every_name_loads_and_is_listed() -> None:
 def test_type_checkers_see_the_same_names() -> None:
     tree = ast.parse(Path(splitbrain.__file__).read_text())
     seen = [alias.asname for node in ast.walk(tree) if isinstance(node, ast.ImportFrom) for alias in node.names]
-    assert sorted(name for name in seen if name is not None) == NAMES
+    assert sorted(name for name in seen if name and not name.startswith("_")) == NAMES
 
 
-def test_importing_splitbrain_loads_only_its_import_hook() -> None:
+def test_importing_splitbrain_loads_only_its_import_support() -> None:
     code = "import sys, splitbrain; print([name for name in sys.modules if name.startswith('splitbrain.')])"
     loaded = subprocess.check_output([sys.executable, "-c", code], text=True)
-    assert loaded == "['splitbrain.support', 'splitbrain.support.module_path']\n"
+    assert loaded == "['splitbrain.support', 'splitbrain.support.module_path', 'splitbrain.support.lazy_names']\n"

@@ -4,20 +4,19 @@ Each line has a name and its features: the members of a class or module, the par
 a command. `0:test` is the first positional parameter, `test` is a keyword, and `test=` has a default.
 """
 
-import builtins
 import importlib
 import inspect
 import re
 import sys
 from contextlib import suppress
 from enum import EnumType
-from unittest.mock import patch
 
 import click
 
 import splitbrain
+from splitbrain.bench.cli.commands import cli
 
-PACKAGES = ("checkers.porcupine", "checkers.models", "checkers.transactions", "bench.worlds.shims")
+PACKAGES = ("checkers.porcupine", "checkers.models", "checkers.transactions", "bench.runtimes.shims")
 DOCUMENTED = {
     "bench.labs.lab": "Part case",
     "bench.labs.scenario": "Scenario",
@@ -39,14 +38,12 @@ DOCUMENTED = {
 
 
 def listing():
-    exported = {*splitbrain.__all__, *getattr(splitbrain, "_HOME", ())}  # `import *` omits names such as `store`.
-    api = dict(_module("splitbrain", exported))
+    api = dict(_module("splitbrain", splitbrain.__all__))
     for path in (*PACKAGES, *DOCUMENTED):
-        with suppress(ModuleNotFoundError):  # A later release added it.
-            module = importlib.import_module(f"splitbrain.{path}")
-            names = DOCUMENTED[path].split() if path in DOCUMENTED else getattr(module, "__all__", ())
-            api.update(_module(f"splitbrain.{path}", names))
-    api.update(_command("$ splitbrain", _root_command()))
+        module = importlib.import_module(f"splitbrain.{path}")
+        names = DOCUMENTED[path].split() if path in DOCUMENTED else getattr(module, "__all__", ())
+        api.update(_module(f"splitbrain.{path}", names))
+    api.update(_command("$ splitbrain", cli))
     return api
 
 
@@ -98,18 +95,9 @@ def _signature(path, value):
 
 
 def _parameters(value):
-    if isinstance(value, EnumType):  # Since Python 3.12, its signature is abbreviated to `*values`.
+    if isinstance(value, EnumType):  # Its signature is abbreviated to `*values`.
         value = type(value).__call__.__get__(value)
-    try:
-        return inspect.signature(value).parameters.values()
-    except NameError as error:  # msgspec evaluates annotations, including names that only type checkers import.
-        with patch.object(builtins, error.name, object, create=True):
-            return _parameters(value)
-
-
-def _root_command():
-    main = importlib.import_module("splitbrain.bench.cli.main")  # It has the commands up to release 0.2.
-    return getattr(main, "cli", None) or importlib.import_module("splitbrain.bench.cli.commands").cli
+    return inspect.signature(value).parameters.values()
 
 
 def _command(path, command):

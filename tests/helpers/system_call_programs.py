@@ -18,7 +18,7 @@ import termios
 import threading
 import time
 from collections.abc import Callable
-from concurrent.futures import ProcessPoolExecutor
+from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 from multiprocessing.connection import Client, Listener
 from pathlib import Path
 from socket import SOL_SOCKET
@@ -174,10 +174,13 @@ async def numeric_names(port: int, directory: Path) -> Any:
 
 @program
 async def others_run_during_a_lookup(port: int, directory: Path) -> Any:
-    loop, ran = asyncio.get_running_loop(), list[bool]()
-    loop.call_soon(ran.append, True)
+    """The only thread is kept busy, because asyncio does not yield for a lookup that has already finished."""
+    loop, ran = asyncio.get_running_loop(), threading.Event()
+    loop.set_default_executor(ThreadPoolExecutor(max_workers=1))
+    loop.run_in_executor(None, ran.wait)
+    loop.call_soon(ran.set)
     await loop.getaddrinfo("localhost", port)
-    return [*ran]
+    return ran.is_set()
 
 
 # Descriptors

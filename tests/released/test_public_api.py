@@ -1,4 +1,4 @@
-"""Every name, member, parameter and flag of each release still exists."""
+"""Every name, member, parameter and flag of the listed releases still exists."""
 
 import re
 from pathlib import Path
@@ -6,11 +6,7 @@ from pathlib import Path
 import public_api
 import pytest
 
-from splitbrain import __version__
-
 LISTINGS = sorted(Path(__file__).with_name("api").glob("*.txt"))
-UNRESTORABLE = re.compile(r".*\.Model\(\) (9|1[0-6]):\w+")
-"""Release 0.2 inserted a tenth parameter of `Model`, so the later positions of 0.1 and of 0.2 exclude each other."""
 
 
 @pytest.fixture(scope="module")
@@ -32,12 +28,10 @@ def required_parameters(features):
     return {name for name in features if name.isidentifier() and f"{name}=" not in features}
 
 
-def test_nothing_was_removed(path, released, current):
+def test_nothing_was_removed(released, current):
     removed = [name for name in released if name not in current]
     for name in released.keys() & current.keys():
         removed += [f"{name} {feature}" for feature in released[name] - current[name]]
-    if path.stem == "0.1":
-        removed = [each for each in removed if not UNRESTORABLE.fullmatch(each)]
     assert not removed, "\n".join(sorted(removed))
 
 
@@ -48,5 +42,6 @@ def test_no_required_parameter_was_added(released, current):
     assert not added, "\n".join(sorted(added))
 
 
-def test_this_version_has_a_listing():
-    assert __version__.rpartition(".")[0] in [path.stem for path in LISTINGS]
+def test_the_latest_release_has_a_listing():
+    changelog = (Path(__file__).parents[2] / "CHANGELOG.md").read_text("utf-8")
+    assert re.search(r"(?m)^## (\d+\.\d+)\.\d+$", changelog)[1] in [path.stem for path in LISTINGS]

@@ -167,7 +167,7 @@ class _Check(Struct, frozen=True):
     options: CheckOptions
     budget: Budget
     name: str
-    run_dir: Path | None = None
+    run_dir: "Path | None" = None  # noqa: UP037
 
     def confirmed_results(self, source: History) -> Iterator[CheckResult]:
         """Like `results`, but a failure must not depend on a last line that may be truncated."""

@@ -40,11 +40,11 @@ class CheckResult(Struct, frozen=True, dict=True):
     choice: CheckerChoice
     stage: Verdicts  # the verdicts so far; later stages add a counterexample and weaker guarantees
     budget: Budget
-    record: RunRecord | None = None
+    record: "RunRecord | None" = None  # noqa: UP037
     field_mapping: FieldMapping | None = None
     is_unfinished: bool = False
     """Whether it is from a run that has no results: one that was killed, or is still running."""
-    alternatives: tuple[Alternative, ...] = ()
+    alternatives: "tuple[Alternative, ...]" = ()  # noqa: UP037
     """The choices for an ambiguity that decides the verdict, if there is one."""
     agreement: str = ""
     """The note that all interpretations of the file give this verdict, if there are several."""

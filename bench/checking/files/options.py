@@ -16,7 +16,7 @@ class CheckOptions(Struct, frozen=True):
     """The user's choices: the model, checker or workload for a history, and how to read its file."""
 
     chosen: Model | Checker | None = None
-    workload: Workload | None = None
+    workload: "Workload | None" = None  # noqa: UP037
     format: str | None = None
     engine: str | None = None
     # The values of `--f` (the file's operation names to the model's), `--fields` and `--answers`.

@@ -103,7 +103,7 @@ class SharedState:
 
     def _scan_function(self, function: types.FunctionType) -> None:
         """Track the globals that a function uses, and its defaults, attributes and closure."""
-        # Python 3.14 generates this function. It captures the namespace of its class, in which Python keeps caches.
+        # Python generates this function. It captures the namespace of its class, in which Python keeps caches.
         if function.__name__ == "__annotate__":
             return
         name = function.__qualname__

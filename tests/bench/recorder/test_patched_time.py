@@ -101,3 +101,16 @@ def test_correct_objects_pass_under_gevent(order):
     pytest.importorskip("gevent")
     result = subprocess.run([sys.executable, "-c", GREENLETS, order], capture_output=True, text=True)
     assert result.returncode == 0, result.stderr
+
+
+@pytest.mark.slow
+def test_freezegun_resolves_no_lazy_import():
+    pytest.importorskip("freezegun")
+    program = """
+import sys, freezegun, splitbrain
+splitbrain.Recorder, splitbrain.History, splitbrain.run
+before = set(sys.modules)
+with freezegun.freeze_time("2030-01-01"):
+    print([name for name in sys.modules.keys() - before if name.startswith(("splitbrain", "pandas", "networkx"))])
+"""
+    assert subprocess.check_output([sys.executable, "-c", program], text=True) == "[]\n"

@@ -131,7 +131,7 @@ def test_an_exception_leaves_no_hook(error, pauses):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("core", ["ctrace", "pytrace", *(["sysmon"] if sys.version_info >= (3, 14) else [])])
+@pytest.mark.parametrize("core", ["ctrace", "pytrace", "sysmon"])
 def test_coverage_stays_complete(core, monkeypatch):
     monkeypatch.setenv("COVERAGE_CORE", core)
     Path("program.py").write_text(PROGRAM)

@@ -17,10 +17,9 @@ ALLOWED_MODULES = {
     "splitbrain.bench.testing",
     "splitbrain.bench.testing.pytest_plugin",
     "splitbrain.bench.testing.seeds",
-    "splitbrain.compat",
-    "splitbrain.compat.module_aliases",  # for the former entry point
     "splitbrain.errors",
     "splitbrain.support",
+    "splitbrain.support.lazy_names",
     "splitbrain.support.module_path",
 }
 """The only modules that the plug-in may import. Even a standard module could take the name of a project's file."""

@@ -7,11 +7,8 @@ from pathlib import Path
 import called_service
 import durable_stores
 import pytest
-from asked_service import Asked, simulated
+from asked_service import simulated
 
-from splitbrain import Test
-from splitbrain.bench.runner.prepared_run import deploy
-from splitbrain.bench.runtimes.node_simulator import Simulation
 from splitbrain.nemesis.family import Family
 
 ROUNDS = 10
@@ -29,18 +26,6 @@ def test_only_stores_that_do_not_sync_lose_something(family: Family) -> None:
             asked.kill("s1", family)
             lost |= {name for name in durable_stores.STORES if asked.ask("load", "s1", name) != number}
     assert lost == {name for name, store in durable_stores.STORES.items() if store.lost}
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(("planner", "expected"), [(6, 1), (7, None)])
-def test_a_reused_descriptor_stays_synchronous_in_earlier_releases(planner: int, expected: int | None) -> None:
-    system = durable_stores.system
-    deployment = deploy(system, Test("durable_stores:system", planner=planner, task_order="fixed"))
-    with Simulation(deployment, 1, 1, model=system.fault_model) as simulation:
-        asked = Asked(simulation)
-        asked.ask("save", "s1", ("ReusesSynchronousNumber", 1))
-        asked.kill("s1")
-        assert asked.ask("load", "s1", "ReusesSynchronousNumber") == expected
 
 
 def test_sqlite_keeps_its_shared_memory_beside_the_database(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -33,12 +33,6 @@ def test_data_in_a_partition_is_lost_with_a_reset_or_arrives_whole(tmp_path):
     assert outcomes == {(5, "reset"), (10, "end of file")}
 
 
-@pytest.mark.slow
-def test_the_second_planner_loses_no_data(tmp_path):
-    for seed in range(2):
-        assert first_connection(printed(tmp_path, "s2", [CUT, KILL], seed, planner=2)) == (10, "end of file")
-
-
 def test_a_kill_without_a_partition_loses_no_data(tmp_path):
     assert first_connection(printed(tmp_path, "s2", [KILL])) == (10, "end of file")
 

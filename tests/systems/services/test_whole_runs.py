@@ -16,7 +16,7 @@ from splitbrain.bench.pipeline.run import Recording
 from splitbrain.bench.pipeline.run_settings import Annotations
 from splitbrain.bench.runtimes.services.machine.native_code import unseeded
 
-LOCAL = pytest.param("local", marks=[pytest.mark.slow, pytest.mark.skipif(sys.platform != "linux", reason="Linux")])
+REAL = pytest.param("real", marks=[pytest.mark.slow, pytest.mark.skipif(sys.platform != "linux", reason="Linux")])
 
 
 def run_service(name: str, directory: Path | None = None, **options: Any) -> RunResult:
@@ -55,22 +55,16 @@ def test_threads_give_the_same_run_each_time_and_end_with_it() -> None:
     assert set(threading.enumerate()) <= before
 
 
-@pytest.mark.parametrize("world", ["simulated", LOCAL])
+@pytest.mark.parametrize("mode", ["simulated", REAL])
 @pytest.mark.parametrize("name", ["late", "udp", "families"])
-def test_no_operation_comes_before_the_service_is_ready(name: str, world: str) -> None:
-    result = run_service(name, mode=world, operations=20, timeout=20 * 10**9)
+def test_no_operation_comes_before_the_service_is_ready(name: str, mode: str) -> None:
+    result = run_service(name, mode=mode, operations=20, timeout=20 * 10**9)
     assert result
     assert {each.outcome for each in result.history.operations} == {"ok"}
 
 
 def test_a_service_that_initially_refuses_requests_is_waited_for() -> None:
     assert run_service("hasty", operations=10).grade == "valid"
-
-
-def test_a_run_that_cannot_wait_for_a_service_gets_a_hint_about_ready() -> None:
-    record = run_service("hasty", operations=10, planner=10).record
-    assert (record.grade, record.reason_code) == ("vacuous", "no-write-before-recovery")
-    assert "`ready`" in record.sentence
 
 
 @pytest.mark.slow

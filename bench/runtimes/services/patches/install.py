@@ -18,7 +18,7 @@ import sys
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from importlib.machinery import SourceFileLoader
-from types import ClassMethodDescriptorType, FunctionType, ModuleType
+from types import ClassMethodDescriptorType, FunctionType, LazyImportType, ModuleType
 from typing import Any, Final
 
 from .. import loop
@@ -63,6 +63,8 @@ class Patches:
         """(object, attribute name, real value, wrapper) for each patch. `_dict_entries` has the same form."""
         self._dict_entries: list[tuple[dict[str, Any], str, Any, Function]] = []
         self._searched: set[str] = set()  # module names
+        self._lazy_imports: list[tuple[dict[str, Any], str]] = []
+        """The namespace and name of each unresolved lazy import. It may become a real function between two runs."""
         for patch_module in PATCH_MODULES:
             for module, functions in getattr(patch_module, "FUNCTIONS", {}).items():
                 self._add_functions(module, functions)
@@ -76,6 +78,9 @@ class Patches:
     def install(self) -> None:
         """Patch the modules that all nodes share: the standard library and installed packages."""
         self._search(sys.modules.keys() - self._searched)
+        pending, self._lazy_imports = self._lazy_imports, []
+        for namespace, name in pending:
+            self._search_entry(namespace, name)
         self._replace()
         socket.socket.__new__ = _new_socket  # type: ignore[method-assign,assignment]
 
@@ -123,10 +128,16 @@ class Patches:
                     self._search_holder(value)
 
     def _search_namespace(self, namespace: dict[str, Any]) -> None:
-        by_id = self._wrappers_by_id
-        self._dict_entries += [
-            (namespace, name, value, by_id[id(value)]) for name, value in namespace.items() if id(value) in by_id
-        ]
+        for name, value in namespace.items():
+            if id(value) in self._wrappers_by_id or type(value) is LazyImportType:
+                self._search_entry(namespace, name)
+
+    def _search_entry(self, namespace: dict[str, Any], name: str) -> None:
+        value = namespace.get(name)
+        if type(value) is LazyImportType:
+            self._lazy_imports.append((namespace, name))
+        elif id(value) in self._wrappers_by_id:
+            self._dict_entries.append((namespace, name, value, self._wrappers_by_id[id(value)]))
 
     def _search_holder(self, holder: Any) -> None:
         """Find the real functions among the attributes of a class, or the defaults and the closure of a function."""

@@ -21,8 +21,8 @@ pytestmark = pytest.mark.real_time
 SECOND = 1_000_000_000
 HELPERS = Path(adapters.__file__).parent
 PACKAGES = [entry for entry in sys.path if not entry.startswith(sys.base_prefix) or "-packages" in entry]
-PYTHONS = (sys.executable, f"/usr/bin/python3.{sys.version_info.minor}")
-"""The first may be in the home folder of root."""
+PYTHONS = (sys.executable, os.path.realpath(sys.executable))
+"""The first may be a link through the home folder of root."""
 ORDINARY = ("setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", "env")
 
 
