@@ -4,10 +4,7 @@ from typing import Final, Protocol
 
 from .host import X86_64, host_architecture
 from .instruction import Instruction
-lazy from . import (
-    aarch64,
-    x86_64,  # Its disassembler is installed only there.
-)
+lazy from . import aarch64, x86_64  # The disassembler of x86-64 is installed only there.
 
 
 class Decoder(Protocol):
@@ -38,9 +35,7 @@ class Decoder(Protocol):
 
 
 def _host_decoder() -> Decoder:
-    if host_architecture() == X86_64:
-        return x86_64
-    return aarch64
+    return x86_64 if host_architecture() == X86_64 else aarch64
 
 
 decoder: Final = _host_decoder()

@@ -13,8 +13,7 @@ from ..runtime import FatalSignal, StoppedAtSignal, StoppedProcess
 from .data_flow import REPORT_KINDS
 from .file_calls import FileCalls
 from .simulation import Simulation
-from .tracer import CLOCK_READ_NS, DISK_EVENTS, Slice
-lazy from ._native._tracer import Reply
+from .tracer import CLOCK_READ_NS, DISK_EVENTS, Reply, Slice
 lazy from .lines.recorder import Recorder
 
 START_SPACING_NS: Final = 3 * MILLISECOND

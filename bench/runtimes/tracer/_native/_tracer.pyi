@@ -2,8 +2,8 @@
 from collections.abc import Callable
 from typing import NoReturn, Protocol, final, type_check_only
 
-type Reply = tuple[int, int, int, int, bool, bool, bool, int, bytes, bytes]
-"""The fields of `Reply` in server.hpp: time, next, status, slice end, three flags, bug signal, output and warnings."""
+from ..tracer import Reply
+
 type End = tuple[int, int, int, int, int, int | None]
 """A connection end: its number, host, port, descriptor (which the loop takes over), wire and machine."""
 

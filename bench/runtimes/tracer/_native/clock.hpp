@@ -39,11 +39,6 @@ struct SharedPage {
 
 inline SharedPage* shared_page;
 
-// Whether the machine behaves as in earlier releases, for their stored runs (`CompatFlags.has_faithful_machine`).
-inline const bool is_legacy = getenv("SPLITBRAIN_FORMER_MACHINE");
-// Whether file times and the home of `nobody` are those of stored runs up to 0.12 (`CompatFlags.has_faithful_startup`).
-inline const bool has_former_files = getenv("SPLITBRAIN_FORMER_FILES");
-
 inline Time now() { return shared_page->now; }
 
 inline bool is_wall_clock(clockid_t clock) {

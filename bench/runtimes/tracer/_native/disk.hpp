@@ -5,7 +5,6 @@
 //
 // Each change is identified by a sequence number (`change`, `until`). The *journal* models a file system's metadata
 // journal, which commits changes of sizes and names in order. A *slice* is one period in which a node runs.
-// `is_legacy` selects the rules of earlier releases, so that their stored runs still replay.
 #pragma once
 #include <array>
 #include <climits>
@@ -153,7 +152,7 @@ public:
 
     // A slice of the node begins.
     void begin_slice(Time time) {
-        if (time / mapping_scan_interval != time_ / mapping_scan_interval && !is_legacy) note_mapped_writes();
+        if (time / mapping_scan_interval != time_ / mapping_scan_interval) note_mapped_writes();
         time_ = time;
     }
 
@@ -262,8 +261,7 @@ public:
         if (!covers_entries) return;
         // Changes newer than the inode's own may still be lost, because the kernel may have committed between them.
         if (sync_scope == SyncScope::journal)
-            return persist_directory_changes(is_legacy ? start_sequence
-                                                       : std::min(start_sequence, in_journal_[inode] + 1));
+            return persist_directory_changes(std::min(start_sequence, in_journal_[inode] + 1));
         // For the narrower scopes, only log the sync. The bench works out which entries it covers.
         if (!directory_changes_.empty()) add(start_sequence, DirectoryChange{{}, inode});
     }
@@ -334,7 +332,7 @@ private:
 
     bool is_in_journal(ino_t inode) const {
         auto found = in_journal_.find(inode);
-        return is_legacy || (found != in_journal_.end() && found->second >= committed_);
+        return found != in_journal_.end() && found->second >= committed_;
     }
 
     // Return the writes that a sync of this range makes durable, oldest first. A write that changes the size or
@@ -347,7 +345,7 @@ private:
         for (auto change = found->second.rbegin(); change != found->second.rend(); ++change) {
             if (*change >= until) continue;
             const Write& write = writes_.at(*change);
-            if (!includes_earlier && !is_legacy && write.lies_beyond(range.end)) continue;
+            if (!includes_earlier && write.lies_beyond(range.end)) continue;
             bool is_inside = range.contains(write.range());
             includes_earlier |= write.changes_size() || (!is_inside && range.overlaps(write.range()));
             if (includes_earlier || is_inside) changes.push_back(*change);
@@ -357,7 +355,7 @@ private:
 
     // If the write that pulls in all earlier ones crosses the range's end, return its still unsynced remainder.
     std::optional<std::pair<Word, Write>> unsynced_tail(const std::vector<Word>& changes, Range range) const {
-        for (auto change = changes.rbegin(); change != changes.rend() && !is_legacy; ++change) {
+        for (auto change = changes.rbegin(); change != changes.rend(); ++change) {
             const Write& write = writes_.at(*change);
             if (write.crosses(range.end)) return std::pair(*change, write.tail_from(range.end));
             if (write.changes_size() || !range.contains(write.range())) break;
@@ -464,7 +462,7 @@ inline void mount_disk(Disk& disk, const std::string& directory, SyncScope sync_
     DiskErrors errors = disk.errors;
     disk = {};
     disk.directory = real_path(root) + "/";
-    disk.sync_scope = is_legacy && sync_scope == SyncScope::file ? SyncScope::journal : sync_scope;
+    disk.sync_scope = sync_scope;
     disk.random = {seed};
     disk.errors = errors;
     note_new_entries(disk.directory);

@@ -7,9 +7,6 @@
 
 namespace tracer {
 
-// Off only to replay stored runs of earlier releases.
-inline const bool separates_file_systems = !getenv("SPLITBRAIN_JOINED_FILE_SYSTEMS");
-
 inline std::string virtual_path_of(const Descriptor& file) { return isolation->virtual_path(real_path(file)); }
 
 // Returns the mount point of a file, such as "/tmp". It is "/" for all files of the real machine.

@@ -53,7 +53,7 @@ inline void record_creation(int directory, const char* name) {
 inline void note_new_entries(const std::string& path) {
     constexpr int max_descriptors = 16;  // the directories that nftw may keep open
     auto visit = [](const char* path, const struct stat* file, int kind, FTW*) {
-        if (kind != FTW_D && (kind == FTW_NS || has_former_files)) return 0;
+        if (kind == FTW_NS) return 0;
         FileTimes& times = times_of(*file);
         Time birth_time = real_birth_time(AT_FDCWD, path);
         bool is_new = times.birth_time != birth_time;

@@ -121,7 +121,7 @@ inline void make_network(uint32_t address, const Descriptor& outside) {
     disable_ipv6();  // The setting is per namespace, so both need it.
     check(unshare(CLONE_NEWNET), "this machine or container allows no further network namespace");
     disable_ipv6();
-    write_sysctl("net/ipv6/conf/lo/disable_ipv6", is_legacy ? "1" : "0");  // Old stored runs had no ::1.
+    write_sysctl("net/ipv6/conf/lo/disable_ipv6", "0");
     bring_up_loopback();
     if (!make_veth_pair("eth0", inet_ntoa({address}), outside)) return Interface("lo:1").set_address(address);
     Interface eth0("eth0");

@@ -7,11 +7,9 @@
 
 namespace tracer {
 
-inline const bool seeds_openssl = getenv("SPLITBRAIN_SEEDS_OPENSSL");
-
 // Return the patched bytes if a Python server opens libcrypto.
 inline std::optional<std::string> patched_libcrypto(const Process& process, const std::string& path) {
-    if (!seeds_openssl || path.find("/libcrypto", path.rfind('/')) == std::string::npos) return std::nullopt;
+    if (path.find("/libcrypto", path.rfind('/')) == std::string::npos) return std::nullopt;
     if (!process.node.suspension.is_server || !is_python(executable_of(process))) return std::nullopt;
     std::string library = read_file(path);
     std::string_view code = arch::rand_bytes_patch();

@@ -16,7 +16,7 @@ public:
         Time elapsed = std::min(time - time_, max_backlog);
         time_ = time;
         backlog_ = std::max<Time>(0, backlog_ - cpu_count * elapsed);
-        return backlog_ > max_backlog && !is_legacy;  // Stored runs of earlier releases had no limit.
+        return backlog_ > max_backlog;
     }
 
 private:

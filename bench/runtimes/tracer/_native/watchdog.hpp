@@ -86,10 +86,8 @@ struct WatchdogState {
 };
 
 // The CPU time before a thread is first checked for an idle loop, such as a spin lock. A node that has had one is
-// checked sooner. Stored runs of earlier releases (`is_legacy`) had no checks.
-inline Time first_idle_check(const Node& node) {
-    return is_legacy ? never : node.has_idle_loops ? 5 * millisecond : 100 * millisecond;
-}
+// checked sooner.
+inline Time first_idle_check(const Node& node) { return node.has_idle_loops ? 5 * millisecond : 100 * millisecond; }
 
 // Wait until the thread stops, and return its status. Only computing and sleeping count toward the limit, so host load
 // does not trigger it. A forced interruption advances virtual time by about `limit`.

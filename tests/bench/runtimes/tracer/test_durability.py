@@ -157,10 +157,10 @@ def test_a_warning_names_the_files_that_a_power_failure_cannot_test(variant: str
     assert [each.rpartition(": ")[2] for each in warnings if "mapped files" in each] == files
 
 
-@pytest.mark.parametrize(("world", "says"), [("simulated", "unsynced changes of n1/"), ("real", "only killed")])
-def test_torn_writes_happen_or_their_absence_is_reported(world: str, says: str) -> None:
+@pytest.mark.parametrize(("mode", "says"), [("simulated", "unsynced changes of n1/"), ("real", "only killed")])
+def test_torn_writes_happen_or_their_absence_is_reported(mode: str, says: str) -> None:
     torn = Fault(family="disk.torn", on="n1", at="500ms", lasts="100ms")
-    swarm = Test("variants:plain", mode=world, seed=1, time="1s", rate=50, beyond_tolerance=True)
+    swarm = Test("variants:plain", mode=mode, seed=1, time="1s", rate=50, beyond_tolerance=True)
     [effect] = run(swarm, recording=Recording((replace(torn, unit=0),), "")).record.effects
     assert says in effect.detail + effect.downgraded
 
@@ -228,11 +228,10 @@ def test_writes_find_no_space_while_the_disk_is_full() -> None:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(("planner", "stays_full"), [(6, False), (7, True)])
-def test_failing_syncs_do_not_end_a_full_disk(planner: int, stays_full: bool) -> None:
+def test_failing_syncs_do_not_end_a_full_disk() -> None:
     full = Fault(family="files.full", on="n1", at=SECOND, lasts=SECOND, rate=1.0)
     errors = Fault(family="files.errors", on="n1", at="1100ms", lasts="1ms", rate=1.0)
-    result = database("plain", [full, errors], planner=planner)
+    result = database("plain", [full, errors])
     writes = [op for op in result.history.operations if op.f == "write" and 1.3 * SECOND < op.invoked < 1.9 * SECOND]
-    assert {op.outcome != "ok" for op in writes} == {stays_full}
-    assert bool(result.record.effects[1].downgraded) == stays_full
+    assert {op.outcome != "ok" for op in writes} == {True}
+    assert result.record.effects[1].downgraded

@@ -8,14 +8,11 @@
 
 namespace tracer {
 
-inline const bool hides_bytecode = getenv("SPLITBRAIN_HIDES_BYTECODE");
-
 // Installed libraries keep their bytecode, which rarely changes and is slow to compile. So do the files of the run.
 inline bool is_in_hidden_pycache(const Thread& thread, const std::string& real_path) {
     const std::string path = isolation->virtual_path(real_path);
     auto contains = [&](const char* part) { return path.find(part) != std::string::npos; };
-    if (!hides_bytecode || !contains("/__pycache__/") || path[0] != '/' || !thread.node().suspension.is_server)
-        return false;
+    if (!contains("/__pycache__/") || path[0] != '/' || !thread.node().suspension.is_server) return false;
     auto exempt = {"/lib/python", "/lib64/python", "/site-packages/", "/dist-packages/", "/src/splitbrain/", workspace};
     return !thread.process.container && std::none_of(exempt.begin(), exempt.end(), contains);
 }

@@ -126,8 +126,7 @@ inline bool try_open_container_output(Thread& thread) {
     if (!thread.process.container || thread.call() == SYS_creat || (flags & O_ACCMODE) == O_RDONLY) return false;
     Word path = thread.argument(index);
     std::string name = load_string(thread, path);
-    // `is_legacy` replays stored runs of earlier releases, which lacked this redirection.
-    if (!is_legacy && (name == "/proc/1/fd/1" || name == "/proc/1/fd/2")) {  // PID 1 is the tracer here.
+    if (name == "/proc/1/fd/1" || name == "/proc/1/fd/2") {  // PID 1 is the tracer here.
         std::strcpy(shared_page->path,
                     ("/proc/" + std::to_string(thread.process.root_pid) + "/fd/" + name.back()).c_str());
         path = shared_address(shared_page->path);

@@ -44,7 +44,6 @@ inline VirtualTimes virtual_times(mode_t mode, Inode inode, timespec real_mtime)
     const FileTimes& times = is_recorded ? found->second : unrecorded;
     auto time_or = [](std::optional<Time> time, timespec fallback) { return time ? to_timespec(*time) : fallback; };
     timespec modified = time_or(times.modified, predates_run ? real_mtime : to_timespec(default_file_time));
-    if (has_former_files) return {modified, time_or(times.accessed, modified), modified, modified};
     timespec created = to_timespec(times.created.value_or(default_file_time));
     return {modified, time_or(times.accessed, created), time_or(times.changed, modified), created};
 }
@@ -172,7 +171,7 @@ inline void open_with_content(Thread& thread, int index, const std::string& text
 // unprivileged server keeps the caller's access to files, so root's would otherwise create /nonexistent.
 inline std::optional<std::string> user_database(const Process& process, std::string_view path, Word flags) {
     bool is_read = (flags & O_ACCMODE) == O_RDONLY;
-    if (path != "/etc/passwd" || !is_read || process.container || has_former_files) return std::nullopt;
+    if (path != "/etc/passwd" || !is_read || process.container) return std::nullopt;
     std::string text = read_file("/etc/passwd");
     // A line is name:password:user id:group id:comment:home:shell.
     size_t ids = text.find(":x:65534:");
@@ -181,7 +180,7 @@ inline std::optional<std::string> user_database(const Process& process, std::str
     return text.replace(start, end - start, caller_folder + "/home");
 }
 
-inline bool is_tmpfile(Word flags) { return (flags & O_TMPFILE) == O_TMPFILE && !has_former_files; }
+inline bool is_tmpfile(Word flags) { return (flags & O_TMPFILE) == O_TMPFILE; }
 
 // Perform an open, openat or creat with these flags, and record a truncation or a new unnamed file.
 inline void execute_open(Thread& thread, Word flags) {
@@ -190,7 +189,7 @@ inline void execute_open(Thread& thread, Word flags) {
     const CachedFd& file = cached_fd(thread, descriptor);
     if (is_tmpfile(flags)) record_creation(**file.descriptor, "");
     if (file.status.st_size) return;
-    if (flags & O_TRUNC || has_former_files) update_mtime(file.status);
+    if (flags & O_TRUNC) update_mtime(file.status);
     // ext4 flushes a truncated file at its next close. Closing it while it is still empty avoids that cost.
     if (flags & O_TRUNC && S_ISREG(file.status.st_mode)) reopen_for_reading(*file.descriptor);
 }

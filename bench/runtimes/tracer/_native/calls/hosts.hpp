@@ -46,16 +46,15 @@ inline std::vector<HostName> with_shuffled_replicas(std::vector<HostName> names,
 // Return the simulated content if `path` configures name resolution. Only containers use DNS (../../name_server.py).
 inline std::optional<std::string> resolver_file(const Process& process, std::string_view path) {
     if (!process.host) return std::nullopt;
-    // 127.0.0.11 is Docker's embedded DNS server. `is_legacy` keeps the files as old stored runs saw them.
-    bool has_dns = process.container && !is_legacy;
+    // 127.0.0.11 is Docker's embedded DNS server.
+    bool has_dns = bool(process.container);
     if (path == "/etc/resolv.conf")
         return std::string("nameserver ") + (has_dns ? "127.0.0.11" : "127.0.0.1") + "\noptions attempts:1\n";
     if (path == "/etc/nsswitch.conf")
         return std::string("passwd: files\ngroup: files\nhosts: files") + (has_dns ? " dns\n" : "\n");
     if (path != "/etc/hosts") return std::nullopt;
-    std::string text = "127.0.0.1 localhost\n";
-    if (!is_legacy) text += "::1 ip6-localhost ip6-loopback\n";
-    for (const HostName& each : is_legacy ? host_names : with_shuffled_replicas(host_names, process.node.entropy))
+    std::string text = "127.0.0.1 localhost\n::1 ip6-localhost ip6-loopback\n";
+    for (const HostName& each : with_shuffled_replicas(host_names, process.node.entropy))
         text += inet_ntoa({each.address}) + (" " + each.name + "\n");
     return text;
 }

@@ -103,7 +103,7 @@ inline void execute_entry_change(Thread& thread, const DirectoryEntry& target, c
     std::optional<Inode> replaced = target.inode();
     if (execute(thread, call) < 0) return;
     std::optional<Inode> named = target.inode();
-    if (named == replaced && !has_former_files) return;  // A rename between two links of one file does nothing.
+    if (named == replaced) return;  // A rename between two links of one file does nothing.
     for (std::optional<Inode> file : {replaced, named})
         if (file) update_ctime(*file);
     if (source) source->touch_directory(thread);
@@ -132,10 +132,9 @@ inline bool stops_before_entry_change(Thread& thread, const DirectoryEntry& targ
 inline void change_entries(Thread& thread, const DirectoryEntry& target, const DirectoryEntry* source = nullptr) {
     if (!target.directory || (source && !source->directory)) return;                  // the call fails
     if (source && source->disk != target.disk) {                                     // a file enters or leaves the disk
-        // `separates_file_systems` is off only for stored runs of earlier releases.
-        if (separates_file_systems && !source->exists()) throw SyscallError{ENOENT};  // Namespaces would give EXDEV.
+        if (!source->exists()) throw SyscallError{ENOENT};  // Namespaces would give EXDEV.
         execute_entry_change(thread, target, source);
-        if (separates_file_systems && result_of(thread) < 0) return;
+        if (result_of(thread) < 0) return;
         // The undo log cannot express such a move, so everything becomes durable, and the bench is told.
         for (Disk* disk : {source->disk, target.disk})
             if (disk) disk->persist_all();
@@ -164,7 +163,7 @@ inline auto entry_handler(PathArguments target) {
 // Fail a server's rename or link between two file systems, and tell the bench, because the user's machine may have only
 // one. A container's mounts are the same in production, so the kernel decides for it.
 inline void require_same_file_system(const Thread& thread, const Descriptor& source, const DirectoryEntry& target) {
-    if (!separates_file_systems || !disk_of(thread.node()) || thread.process.container || !target.directory) return;
+    if (!disk_of(thread.node()) || thread.process.container || !target.directory) return;
     if (file_system_of(thread, source) == file_system_of(thread, target.directory)) return;
     std::string target_path = virtual_path_of(target.directory) + "/" + target.name;
     ask_bench(std::string("refused") + '\0' + virtual_path_of(source) + '\0' + target_path);
@@ -204,7 +203,7 @@ inline bool truncate_path(Thread& thread, const std::string& path, Word size) {
 inline void on_truncate(Thread& thread) {
     if (int64_t(thread.argument(1)) < 0) return;
     std::string path = load_path(thread, {0});
-    if (!truncate_path(thread, path, thread.argument(1)) || has_former_files) return;
+    if (!truncate_path(thread, path, thread.argument(1))) return;
     if (struct stat file; execute(thread, SYS_truncate) == 0 && stat(path.c_str(), &file) == 0) update_mtime(file);
 }
 
@@ -213,16 +212,13 @@ inline void on_open_or_create(Thread& thread, const std::string& given_path) {
     bool is_creat = thread.call() == SYS_creat;
     PathArguments indices = thread.call() == SYS_openat ? PathArguments{1, 0} : PathArguments{0};
     Word flags = is_creat ? O_CREAT | O_TRUNC : thread.argument(indices.path + 1);
-    auto perform_open = [&] {
-        if (!is_creat) return on_open(thread, given_path);
-        has_former_files ? void(execute(thread, SYS_creat)) : execute_open(thread, flags);
-    };
+    auto perform_open = [&] { is_creat ? execute_open(thread, flags) : on_open(thread, given_path); };
     if (!(flags & (O_CREAT | O_TRUNC))) return perform_open();
 
     std::string path = path_for_tracer(thread, indices, given_path);
     if (flags & O_TRUNC && !truncate_path(thread, path, 0)) return;
     if (struct stat file; lstat(path.c_str(), &file) == 0) {
-        bool is_dangling = S_ISLNK(file.st_mode) && !has_former_files && stat(path.c_str(), &file) < 0;
+        bool is_dangling = S_ISLNK(file.st_mode) && stat(path.c_str(), &file) < 0;
         perform_open();
         if (char target[PATH_MAX]; is_dangling && realpath(path.c_str(), target))
             DirectoryEntry(target).note_creation(thread);

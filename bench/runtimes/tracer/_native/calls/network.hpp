@@ -13,8 +13,7 @@ inline void on_socket(Thread& thread) {
     if (!thread.process.host) return;
     // Without socket diagnostics, `ss` falls back to the files in socket_tables.hpp.
     if (family == AF_NETLINK && int(thread.argument(2)) == NETLINK_SOCK_DIAG) throw SyscallError{EPROTONOSUPPORT};
-    // Stored runs of earlier releases (`is_legacy`) had no IPv6.
-    if (family == AF_VSOCK || (family == AF_INET6 && is_legacy)) throw SyscallError{EAFNOSUPPORT};
+    if (family == AF_VSOCK) throw SyscallError{EAFNOSUPPORT};
     if (family != AF_INET && family != AF_INET6) return;
     if (type == SOCK_STREAM) make_endpoint(thread);
     if (type == SOCK_DGRAM) make_datagram_socket(thread);

@@ -153,8 +153,7 @@ inline void on_msync(Thread& thread) {
     for (const MappedRange& part : parts) {
         bool is_modified = disk->note_mapped_writes(part.file, part.range);
         // Linux updates the time at the write, which the tracer cannot see. POSIX permits any time until the msync.
-        if (struct stat file; is_modified && !has_former_files && stat(part.path.c_str(), &file) == 0)
-            update_mtime(file);
+        if (struct stat file; is_modified && stat(part.path.c_str(), &file) == 0) update_mtime(file);
         if (Descriptor file(open(part.path.c_str(), O_PATH | O_CLOEXEC)); file) data_flow.note_sync(thread, file);
     }
     if (draw_failure(*disk, disk->errors.syncs)) {

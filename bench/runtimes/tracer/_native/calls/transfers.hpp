@@ -274,7 +274,7 @@ inline void write_part(Thread& thread, std::shared_ptr<LongWrite> data, Descript
 // A call that changes nothing, such as a write of no bytes, passes false for `modifies`.
 inline Disk* account_file_write(Thread& thread, const OpenFile& file, bool modifies) {
     thread.polling.path_accesses = 0;  // A thread that writes is not just polling for a file.
-    if (has_former_files || (modifies && (fcntl(*file.fd, F_GETFL) & O_ACCMODE) != O_RDONLY)) update_mtime(file.status);
+    if (modifies && (fcntl(*file.fd, F_GETFL) & O_ACCMODE) != O_RDONLY) update_mtime(file.status);
     data_flow.note_write(thread, file.fd, file.status);
     Disk* disk = disk_containing(file.fd);
     if (!disk) warn_if_outside_run(thread, "changed", file.fd);

@@ -22,7 +22,7 @@ inline void bind_other_socket(Thread& thread, OpenFile& socket) {
     if (socket.option<int>(SO_DOMAIN) != AF_UNIX) return bind_socket(thread, socket);
     note_unix_binding(thread);
     std::string path = load_unix_path(thread);
-    if (has_former_files || path.empty() || execute(thread, SYS_bind) < 0) return;
+    if (path.empty() || execute(thread, SYS_bind) < 0) return;
     DirectoryEntry entry(path_for_tracer(thread, {1}, path));
     if (struct stat directory; fstat(*entry.directory, &directory) == 0) update_mtime(directory);
 }

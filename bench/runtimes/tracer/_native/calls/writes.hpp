@@ -124,9 +124,8 @@ inline int flags_of_write(const OpenFile& file, Word options) {
 }
 
 // A write with O_SYNC or O_DSYNC syncs only its own pages, and not the other writes to its file.
-// In stored runs of earlier releases (`is_legacy`), it synced the whole file, which `Range{}` stands for.
 inline Range synced_by_write(Range written) {
-    return is_legacy ? Range{} : Range{written.first_page(), Range{written.end - 1}.first_page() + file_page_size};
+    return {written.first_page(), Range{written.end - 1}.first_page() + file_page_size};
 }
 
 // write and writev, and pwrite64, pwritev and pwritev2, which have an offset.
@@ -134,8 +133,8 @@ inline Range synced_by_write(Range written) {
 inline void write_regular_file(Thread& thread, OpenFile& file) {
     // The send calls fail on a file with ENOTSOCK.
     bool is_send = thread.call() == SYS_sendto || thread.call() == SYS_sendmsg || thread.call() == SYS_sendmmsg;
-    if (is_send && !has_former_files) return;
-    Disk* disk = account_file_write(thread, file, has_former_files || size_of_write(thread));
+    if (is_send) return;
+    Disk* disk = account_file_write(thread, file, size_of_write(thread));
     if (!disk) return;
     int flags = flags_of_write(file, thread.call() == SYS_pwritev2 ? thread.argument(5) : 0);
     Range range = range_of_write(thread, file, flags);
@@ -193,20 +192,17 @@ inline void on_fallocate(Thread& thread) {
         // Mode 0 may extend the file, so record its current size.
         if (!mode) note_truncation(thread, *disk, file.fd, file.status.st_size);
     }
-    if ((has_former_files && !allocates) || execute(thread, SYS_fallocate) < 0) return;
+    if (execute(thread, SYS_fallocate) < 0) return;
     if (allocates) reserve(file.status, range);
-    if (!has_former_files) update_mtime(file.status);
+    update_mtime(file.status);
 }
-
-// Off for stored runs of earlier releases, in which copied data was durable at once.
-inline const bool tracks_copies = !getenv("SPLITBRAIN_DURABLE_COPIES");
 
 // Record a copy from another descriptor. Without a range, the file's content is treated as durable. Return false
 // if the thread must wait first.
 inline bool prepare_copy_to_file(Thread& thread, const OpenFile& file, std::optional<Range> range) {
     Disk* disk = account_file_write(thread, file, range && range->start < range->end);
     ino_t inode = file.status.st_ino;
-    if (!tracks_copies || !range || (disk && disk->snapshot_of(inode))) {
+    if (!range || (disk && disk->snapshot_of(inode))) {
         persist_file(file.status);
         data_flow.note_untracked(file.fd);
         if (disk) disk->note_allocation(inode);
@@ -250,7 +246,7 @@ inline void on_copy_file_range(Thread& thread) {
 inline void on_clone_file(Thread& thread) {
     OpenFile file(thread);
     prepare_copy_to_file(thread, file, std::nullopt);
-    if (!has_former_files && execute(thread, SYS_ioctl) == 0) update_mtime(file.status);
+    if (execute(thread, SYS_ioctl) == 0) update_mtime(file.status);
 }
 
 }  // namespace tracer

@@ -23,9 +23,9 @@ public:
     // The socket's descriptor in programs. If possible, it is just beyond the limit that they are shown.
     int number() const { return number_; }
 
-    // Runs in a new program, and closes its other descriptors above `last`.
-    void inherit(int last) const {
-        Descriptor kept(check(dup2(*sender_, last + 1), "dup2"));
+    // Runs in a new program, and closes its other descriptors, except the standard streams.
+    void inherit() const {
+        Descriptor kept(check(dup2(*sender_, STDERR_FILENO + 1), "dup2"));
         close_descriptors_above(*kept);
         check(dup2(*kept, number_), "dup2");
     }

@@ -53,8 +53,8 @@ public:
     virtual pid_t real_id(pid_t virtual_id) const { return virtual_id; }
     // The next process gets the first free virtual id after this one.
     virtual void set_last_id(pid_t virtual_id) = 0;
-    // Runs in a new program before exec. Closes the descriptors above `last_descriptor`.
-    virtual void prepare_program(uint32_t host, int last_descriptor) = 0;
+    // Runs in a new program before exec. Closes the tracer's descriptors.
+    virtual void prepare_program(uint32_t host) = 0;
     // `parent` is stopped in clone. It is null if the tracer has started the thread.
     virtual void on_new_thread(Thread& thread, Thread* parent) {}
     virtual void before_exit(const Thread& thread) {}

@@ -33,11 +33,10 @@ inline std::vector<NetworkInterface> interfaces_of(uint32_t host) {
 }
 
 // Write the files that replace /proc/net: idle interfaces, the address ::1, a default route, and empty tables.
-// Stored runs of earlier releases (`is_legacy`) had no IPv6.
 inline void fill_network_folder(const std::string& folder) {
     const std::string counters = " 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0\n";
     write_file(folder + "/dev", "Inter-|\n face |\n    lo:" + counters + "  eth0:" + counters);
-    write_file(folder + "/if_inet6", is_legacy ? "" : "00000000000000000000000000000001 01 80 10 80       lo\n");
+    write_file(folder + "/if_inet6", "00000000000000000000000000000001 01 80 10 80       lo\n");
     write_file(folder + "/route",
                "Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT\n"
                "eth0\t00000000\t00000000\t0001\t0\t0\t0\t00000000\t0\t0\t0\n");
@@ -58,7 +57,7 @@ inline std::vector<std::string> netlink_records(const NetworkInterface& link, in
         records.push_back(bytes_of(ifaddrmsg{AF_INET, link.prefix_bits, IFA_F_PERMANENT, scope, uint32_t(link.index)}) +
                           netlink_attribute(IFA_ADDRESS, address) + netlink_attribute(IFA_LOCAL, address) +
                           netlink_attribute(IFA_LABEL, label));
-    if (type == RTM_GETADDR && family != AF_INET && link.is_loopback() && !is_legacy)
+    if (type == RTM_GETADDR && family != AF_INET && link.is_loopback())
         records.push_back(bytes_of(ifaddrmsg{AF_INET6, 128, IFA_F_PERMANENT, scope, uint32_t(link.index)}) +
                           netlink_attribute(IFA_ADDRESS, bytes_of(in6addr_loopback)));
     if (type == RTM_GETROUTE && family != AF_INET6 && !link.is_loopback())

@@ -15,8 +15,7 @@ public:
     bool create(Thread& thread) {
         constexpr int flag_bits = SOCK_NONBLOCK | SOCK_CLOEXEC;
         int family = thread.argument(0), type = thread.argument(1) & ~flag_bits, protocol = thread.argument(2);
-        // Stored runs of earlier releases (`is_legacy`) had no IPv6.
-        bool is_ip = family == AF_INET || (family == AF_INET6 && !is_legacy);
+        bool is_ip = family == AF_INET || family == AF_INET6;
         if (family == AF_UNIX || (is_ip && type == SOCK_STREAM && thread.process.host)) return false;
         if (!is_ip && family != AF_NETLINK) throw SyscallError{EAFNOSUPPORT};
         if (is_ip && type != SOCK_STREAM && type != SOCK_DGRAM) throw SyscallError{EPERM};
