@@ -1,13 +1,15 @@
 """The adapter of traced_programs/embedded_store.py."""
 
+import os
 import sys
 from functools import partial
-from importlib.util import find_spec
 from pathlib import Path
 
 from splitbrain import Adapter, Tolerance, Unknown, external
 
 PROGRAM = Path(__file__).parents[1] / "bench" / "runtimes" / "tracer" / "traced_programs" / "embedded_store.py"
+PYTHON = os.environ.get("SPLITBRAIN_TEST_STORAGE_PYTHON", sys.executable)
+"""The program's interpreter. `.ci/storage-python` creates one that has all the libraries."""
 MODULES = {
     "sqlite-journal": "sqlite3",
     "sqlite-wal": "sqlite3",
@@ -37,11 +39,7 @@ class EmbeddedStore(Adapter):
     ports = (7100,)
 
     def commands(self, site):
-        return [[sys.executable, "-S", str(PROGRAM), site.address, site.options["library"], site.options["mode"]]]
-
-    def environment(self, site):
-        """Python starts much sooner without the module `site`."""
-        return {"PYTHONPATH": str(Path(find_spec(MODULES[site.options["library"]]).origin).parents[1])}
+        return [[PYTHON, "-I", str(PROGRAM), site.address, site.options["library"], site.options["mode"]]]
 
     def connect(self, site):
         return Client(site)

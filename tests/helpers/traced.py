@@ -1,6 +1,7 @@
 """Marks, paths and a machine for the tests of the tracer."""
 
 import shutil
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -16,6 +17,8 @@ from splitbrain.bench.runtimes.tracer.tracer import Slice, Tracer
 from splitbrain.support.units import SECOND
 
 PROGRAMS = Path(__file__).parents[1] / "bench" / "runtimes" / "tracer" / "traced_programs"
+SYSTEM_PYTHON = "/usr/bin/python3"
+"""An interpreter for traced programs that does not depend on Splitbrain's own, and is usually older."""
 ADDRESS = "198.19.7.1"
 SYSCALLS = {name: number for number, name in SYSCALL_NAMES.items()}
 
@@ -67,3 +70,15 @@ def require(tool: str) -> None:
     """Skip the test if the program is not installed."""
     if shutil.which(tool) is None:
         pytest.skip(f"{tool} is not installed")
+
+
+def can_import(python: str, module: str) -> bool:
+    return subprocess.run([python, "-IBc", f"import {module}"], capture_output=True).returncode == 0
+
+
+def cpython_test_runner() -> tuple[str, ...]:
+    """Return the command that runs CPython's own tests. Skip the test if they are not installed."""
+    require(SYSTEM_PYTHON)
+    if not can_import(SYSTEM_PYTHON, "test.test_select"):
+        pytest.skip(f"{SYSTEM_PYTHON} lacks CPython's tests: install libpython3.X-testsuite")
+    return SYSTEM_PYTHON, "-ISB", str(PROGRAMS / "cpython_tests.py")

@@ -2,17 +2,14 @@
 
 import json
 import subprocess
-import sys
 from contextlib import closing
-from importlib.util import find_spec
 from pathlib import Path
 
 import pytest
-from traced import PROGRAMS, Host, needs_tracer
+from traced import Host, cpython_test_runner, needs_tracer
 
 pytestmark = [needs_tracer, pytest.mark.slow]
 
-RUNNER = (sys.executable, "-ISB", str(PROGRAMS / "cpython_tests.py"))
 KNOWN = {
     "test_posix.PosixTester.test_sched_getaffinity": "every process has both processors, even one that does not exist",
     "test_posix.PosixTester.test_sched_setaffinity": "the tracer chooses the real processor, so the call has no effect",
@@ -32,14 +29,13 @@ KNOWN = {
     [("test_select test_poll test_epoll test_posix.PosixTester", 80), ("test_os", 200), ("test_socket", 250)],
 )
 def test_cpython_s_tests_pass_unless_they_fail_on_linux_too(modules: str, least: int, tmp_path: Path) -> None:
-    if sys.version_info[:2] != (3, 11) or not find_spec("test") or not find_spec("test.test_socket"):
-        pytest.skip("the list of differences is for the tests of Python 3.11")
+    runner = cpython_test_runner()
     with closing(Host(tmp_path)) as host:
-        result = json.loads(host.run(*RUNNER, *modules.split(), seconds=3600).splitlines()[-1])
+        result = json.loads(host.run(*runner, *modules.split(), seconds=3600).splitlines()[-1])
     assert result["run"] >= least
     failed = {name: trace for name, trace in result["failed"].items() if name not in KNOWN}
     if failed:
-        on_linux = subprocess.run([*RUNNER, *failed], capture_output=True, text=True, check=True, cwd=tmp_path).stdout
+        on_linux = subprocess.run([*runner, *failed], capture_output=True, text=True, check=True, cwd=tmp_path).stdout
         for name in json.loads(on_linux.splitlines()[-1])["failed"]:
             failed.pop(name, None)
     assert not failed, "\n".join(f"{name}: {trace}" for name, trace in failed.items())

@@ -1,12 +1,11 @@
 """Storage libraries judge the simulated disk: with their syncs they survive power failures, and without they do not."""
 
 import os
-from importlib.util import find_spec
 from random import Random
 
 import pytest
-from embedded_stores import MODULES
-from traced import needs_tracer
+from embedded_stores import MODULES, PYTHON
+from traced import can_import, needs_tracer
 
 from splitbrain import Fault, RunResult, Trigger, run
 from splitbrain.support.units import MILLISECOND
@@ -19,8 +18,9 @@ APART = 200 * MILLISECOND
 
 @pytest.fixture(params=MODULES)
 def library(request: pytest.FixtureRequest) -> str:
-    if find_spec(MODULES[request.param]) is None:
-        pytest.skip(f"{MODULES[request.param]} is not installed")
+    module = MODULES[request.param]
+    if not can_import(PYTHON, module):
+        pytest.skip(f"{module} is not installed: export SPLITBRAIN_TEST_STORAGE_PYTHON=$(bash .ci/storage-python)")
     return request.param
 
 

@@ -7,13 +7,13 @@ from types import SimpleNamespace
 import pytest
 from traced import needs_tracer
 
+lazy from splitbrain.bench.runtimes.tracer.simulated_clock import SimulatedClock
+
 pytestmark = needs_tracer
 
 
 @pytest.fixture
 def clock_and_timers():
-    from splitbrain.bench.runtimes.tracer.simulated_clock import SimulatedClock
-
     due = []
     timers = SimpleNamespace(call=lambda delay, function, *arguments: due.append(lambda: function(*arguments)))
     clock = SimulatedClock(SimpleNamespace(loop=SimpleNamespace(now=lambda: 0), timers=timers))

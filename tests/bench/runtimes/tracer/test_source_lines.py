@@ -13,7 +13,9 @@ import pytest
 from msgspec.structs import replace
 from report_viewer import report_viewer
 from source_lines import BUILDS, PROGRAMS, RUN, build, executed, failed_run, trace_of
-from traced import needs_tracer, require
+from traced import SYSTEM_PYTHON, needs_tracer, require
+lazy from elftools.dwarf.abbrevtable import AbbrevDecl
+lazy from elftools.elf.elffile import ELFFile
 
 from splitbrain import RunResult, run
 from splitbrain.bench.diagnosis import rerun
@@ -21,6 +23,10 @@ from splitbrain.bench.runtimes.arch.host import AARCH64, host_architecture
 from splitbrain.reports.events.schema import Event, Trace
 from splitbrain.reports.html.viewer.redaction import redacted
 from splitbrain.reports.model.checked_run import CheckedRun
+lazy from splitbrain.bench.runtimes.tracer.lines.abbreviations import AbbreviationTable
+lazy from splitbrain.bench.runtimes.tracer.lines.dwarf import statements
+lazy from splitbrain.bench.runtimes.tracer.lines.project import Project
+lazy from splitbrain.bench.runtimes.tracer.lines.tables import LineTables
 
 pytestmark = [needs_tracer, pytest.mark.slow]
 
@@ -29,7 +35,8 @@ OPTIMIZED = {name: command for name, (command, _) in BUILDS.items()}
 C = OPTIMIZED["C"]
 C_UNSCHEDULED = f"{C} -fno-schedule-insns"
 GO = OPTIMIZED["Go"]
-PYTHON = f"""printf '#!/bin/sh\\nexec {sys.executable} -I %s/replica.py $1' "$PWD" > replica && chmod +x replica"""
+PYTHON_SCRIPT = """printf '#!/bin/sh\\nexec {} -I %s/replica.py $1' "$PWD" > replica && chmod +x replica"""
+PYTHON = PYTHON_SCRIPT.format(sys.executable)
 HOISTED_IN_C = ("hit",) if host_architecture() == AARCH64 else ()
 """On ARM64, GCC's instruction scheduler moves the start of this line ahead of its `if`, so a miss marks it too."""
 
@@ -87,6 +94,12 @@ def assert_lines_match_history(result: RunResult, trace: Trace, hoisted: tuple[s
 )
 def test_each_operation_shows_the_branch_that_produced_its_result(command: str) -> None:
     assert_lines_match_history(*failure(command), hoisted=HOISTED_IN_C if command == C else ())
+
+
+@pytest.mark.sample
+def test_lines_are_recorded_in_a_server_with_an_older_python() -> None:
+    require(SYSTEM_PYTHON)
+    assert_lines_match_history(*failure(PYTHON_SCRIPT.format(SYSTEM_PYTHON)), hoisted=())
 
 
 @pytest.mark.long_except("C")
@@ -165,8 +178,6 @@ def test_source_is_found_for_a_build_in_another_directory() -> None:
 
 
 def test_import_paths_are_resolved_through_go_mod() -> None:
-    from splitbrain.bench.runtimes.tracer.lines.project import Project
-
     Path("server/raft").mkdir(parents=True)
     Path("server/go.mod").write_text("module example.com/kv\n")
     Path("server/raft/log.go").write_text("package raft\n")
@@ -178,10 +189,6 @@ def test_import_paths_are_resolved_through_go_mod() -> None:
 
 @pytest.mark.parametrize("version", [4, 5])
 def test_line_programs_agree_with_pyelftools(version: int) -> None:
-    from elftools.elf.elffile import ELFFile
-
-    from splitbrain.bench.runtimes.tracer.lines.dwarf import statements
-
     require("cc")
     build(f"{C} -gdwarf-{version}", Path.cwd())
     with open("replica", "rb") as file:
@@ -193,10 +200,6 @@ def test_line_programs_agree_with_pyelftools(version: int) -> None:
 
 @pytest.mark.parametrize("version", [4, 5])
 def test_abbreviations_agree_with_pyelftools(version: int) -> None:
-    from elftools.elf.elffile import ELFFile
-
-    from splitbrain.bench.runtimes.tracer.lines.abbreviations import AbbreviationTable
-
     require("c++")
     Path("many.cpp").write_text("#include <map>\n#include <string>\nstd::map<std::string, int> values{{{}, 1}};")
     subprocess.run(["c++", f"-gdwarf-{version}", "-O1", "-shared", "-fPIC", "-o", "many", "many.cpp"], check=True)
@@ -211,10 +214,6 @@ def test_abbreviations_agree_with_pyelftools(version: int) -> None:
 
 
 def test_a_unit_without_project_files_costs_one_abbreviation(monkeypatch: pytest.MonkeyPatch) -> None:
-    from elftools.dwarf.abbrevtable import AbbrevDecl
-
-    from splitbrain.bench.runtimes.tracer.lines.dwarf import statements
-
     require("cc")
     build(C, Path.cwd())
     parsed = []
@@ -225,9 +224,6 @@ def test_a_unit_without_project_files_costs_one_abbreviation(monkeypatch: pytest
 
 
 def test_a_program_of_a_conda_package_is_read_only_on_request() -> None:
-    from splitbrain.bench.runtimes.tracer.lines.project import Project
-    from splitbrain.bench.runtimes.tracer.lines.tables import LineTables
-
     require("cc")
     build(f"{C} && mkdir -p env/bin env/conda-meta && cp replica env/bin/db && cp replica env/bin/own", Path.cwd())
     Path("env/conda-meta/db-1.0.json").write_text('{"files": ["bin/db"]}')
@@ -274,7 +270,7 @@ def test_lines_of_a_different_replay_are_discarded(monkeypatch: pytest.MonkeyPat
 
 @pytest.mark.parametrize(
     "function",
-    ["bench.runtimes.tracer.lines.recorder.Recorder._end_slice", "reports.trace.external.code.annotation.with_code"],
+    ["bench.runtimes.tracer.lines.recorder.Recorder._end_slice", "bench.diagnosis.source_lines.with_code"],
 )
 def test_an_error_leaves_the_report(function: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(f"splitbrain.{function}", lambda *_: 1 / 0)

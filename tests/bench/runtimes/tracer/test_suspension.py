@@ -3,19 +3,18 @@
 import json
 import re
 import subprocess
-import sys
 from collections import Counter
 from contextlib import closing
-from importlib.util import find_spec
 from pathlib import Path
 from random import Random
 from typing import NamedTuple
 
 import pytest
-from traced import PROGRAMS, Host, needs_tracer, require
+from traced import PROGRAMS, Host, cpython_test_runner, needs_tracer, require
 
 from splitbrain.nemesis.cluster.suspension_points import SuspensionDecision, SuspensionPoint
 from splitbrain.support.units import MILLISECOND
+lazy from splitbrain.bench.runtimes.tracer.suspension.code import Code  # Its libraries are installed only on Linux.
 
 pytestmark = [needs_tracer, pytest.mark.slow]
 names = pytest.importorskip("splitbrain.bench.runtimes.tracer.suspension.names")
@@ -103,9 +102,7 @@ UNSUITED = re.compile(r"Alloc|Once(Func|Values?)$|DirJoin|CmdGo|OmitHTTP2")
 
 @pytest.mark.long
 def test_cpython_s_tests_of_threads_pass(tmp_path: Path) -> None:
-    if not find_spec("test") or not find_spec("test.test_threading"):
-        pytest.skip("this Python has no tests")
-    runner = (sys.executable, "-ISB", str(PROGRAMS / "cpython_tests.py"))
+    runner = cpython_test_runner()
     ended = run_with_suspensions(tmp_path, *runner, "test_threading", "test_queue", longest=MILLISECOND)
     result = json.loads(ended.output.splitlines()[-1])
     assert result["failed"] == {}
@@ -158,8 +155,6 @@ def test_a_go_program_without_a_known_lock_count_gets_no_breakpoints(
 
 @pytest.mark.long
 def test_each_point_is_an_instruction_for_objdump(tmp_path: Path) -> None:
-    from splitbrain.bench.runtimes.tracer.suspension.code import Code  # Its libraries are installed only on Linux.
-
     require("objdump")
     program = build_program(tmp_path, "c++ -std=c++17 -pthread -O2 -static -s", PROGRAMS / "threads.cpp")
     listing = subprocess.check_output(["objdump", "-d", "--no-show-raw-insn", program], text=True)
