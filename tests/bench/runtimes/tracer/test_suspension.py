@@ -98,6 +98,8 @@ def test_go_s_own_tests_pass(package: str, tmp_path: Path, monkeypatch: pytest.M
 
 UNSUITED = re.compile(r"Alloc|Once(Func|Values?)$|DirJoin|CmdGo|OmitHTTP2")
 """Tests that count allocations, of which a stall has some, or need the real /etc/hosts, or run the compiler."""
+REMOVES_PYCACHE = "test_threading.MiscTestCase.test_gh112826_missing__thread__is_main_interpreter"
+"""This test of Python 3.12 also fails without suspensions: it must remove a `__pycache__`, which servers cannot see."""
 
 
 @pytest.mark.long
@@ -105,7 +107,7 @@ def test_cpython_s_tests_of_threads_pass(tmp_path: Path) -> None:
     runner = cpython_test_runner()
     ended = run_with_suspensions(tmp_path, *runner, "test_threading", "test_queue", longest=MILLISECOND)
     result = json.loads(ended.output.splitlines()[-1])
-    assert result["failed"] == {}
+    assert {name: trace for name, trace in result["failed"].items() if name != REMOVES_PYCACHE} == {}
     assert result["run"] > 200
     assert len(ended.stalls) > 200
 
