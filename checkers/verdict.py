@@ -12,8 +12,7 @@ from splitbrain.errors import UsageError
 from splitbrain.histories.argument_errors import argument_error, conversion_advice
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
-lazy from splitbrain.reports.counterexample.explain import explain, named_rows
-lazy from splitbrain.reports.html.notebook import verdict_html
+from splitbrain.support.loading import resolve
 
 MAX_REPR_OPERATIONS: Final = 10
 """Maximum number of operations in the repr of `Evidence`."""
@@ -215,7 +214,7 @@ class Verdict:
 
     def _repr_html_(self) -> str:
         """Render the verdict in a notebook."""
-        return verdict_html(self, self._history)
+        return cast(str, resolve("splitbrain.reports.html.notebook:verdict_html")(self, self._history))
 
     def explain(self, history: History | None = None) -> str:
         """Describe the violation and its counterexample, or return "" if there is none.
@@ -228,9 +227,9 @@ class Verdict:
         if not isinstance(known, History):
             raise argument_error("explain() takes the history that was checked", known, conversion_advice(known))
         # These rows cover verdicts that have no counterexample.
-        if rows := named_rows(self, known):
+        if rows := resolve("splitbrain.reports.counterexample.explain:named_rows")(self, known):
             return "\n".join((self.reason, *rows))
-        return "\n".join(explain(self, known))
+        return "\n".join(resolve("splitbrain.reports.counterexample.explain:explain")(self, known))
 
     def of(self, history: History) -> Verdict:
         """Return this verdict with its history attached, for display in notebooks."""

@@ -8,16 +8,14 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, overload
+from typing import TYPE_CHECKING, Any, cast, overload
 
 from msgspec.structs import replace
 lazy import pandas as pd
 lazy from matplotlib.axes import Axes
 
 from splitbrain.errors import HistoryError, UsageError
-lazy from splitbrain.checkers.linearizability.as_porcupine import operations as porcupine_operations
-lazy from splitbrain.reports.html.notebook import history_html
-lazy from splitbrain.reports.html.plot import latencies
+from splitbrain.support.loading import resolve
 
 from .argument_errors import argument_error, conversion_advice
 from .column_functions import time_range
@@ -244,7 +242,7 @@ class History:
 
     def _repr_html_(self) -> str:
         """Render the history in a notebook."""
-        return history_html(self)
+        return cast(str, resolve("splitbrain.reports.html.notebook:history_html")(self))
 
     def filter(self, keep: Callable[[Operation], bool] | None = None, /, **fields: object) -> History:
         """Return a history of the operations for which `keep` is true and whose fields have these values.
@@ -269,11 +267,11 @@ class History:
 
         Draws on `axes`, or on new ones, and returns them.
         """
-        return latencies(self, axes)
+        return cast("Axes", resolve("splitbrain.reports.html.plot:latencies")(self, axes))
 
     def to_porcupine(self) -> list[Any]:
         """The operations for porcupine-py: inputs are `(f, key, input)`, and failed operations are omitted."""
-        return porcupine_operations(self)
+        return cast(list[Any], resolve("splitbrain.checkers.linearizability.as_porcupine:operations")(self))
 
     def with_operations(self, operations: Iterable[Operation]) -> History:
         """Return a copy with a subset or a translation of its operations."""

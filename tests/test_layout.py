@@ -55,7 +55,9 @@ MAY_LOAD_LATE = {
     "bench/pipeline/run_result.py": ("bench.pipeline.run",),
     "bench/definition/user_files.py": ("bench.applications.",),
     "bench/definition/workload.py": ("bench.definition.catalogue",),
-    "checkers/models/catalogue.py": ("checkers.data_types.", "checkers.streams."),
+    "checkers/models/catalogue.py": ("checkers.data_types.", "checkers.streams.", "checkers.models."),
+    "checkers/models/grow_only_sets.py": ("checkers.models.mutable_sets",),
+    "reports/traffic/accesses.py": ("reports.traffic.sql_accesses",),
     "nemesis/fault.py": ("nemesis.family",),
     "systems/database.py": ("systems.external.catalogue",),
 }

@@ -1,4 +1,8 @@
-"""Lazy loading: imports code named as `module:attribute` on first use."""
+"""Imports code that is named as `module:attribute`, where a `lazy import` cannot be used.
+
+A table of lazily imported names would resolve all of them. An import from a higher layer would join the layers into one
+cycle for the type checker.
+"""
 
 from importlib import import_module
 from typing import Any

@@ -30,7 +30,9 @@ from ..rows.lazy_values import LazyValues, mentions_transactions
 from ..rows.plain import decoded_values
 from ..vocabulary import is_blank
 
-ABSENT, OBJECT, NULL = range(3)
+ABSENT: Final = 0
+OBJECT: Final = 1
+NULL: Final = 2
 """The fixed cell numbers of a missing field, a nested object and null."""
 
 _SPECIAL_VALUES: Final = (0, 1, -1, ())

@@ -206,6 +206,17 @@ def test_a_host_that_cannot_be_used_is_a_one_line_error(
 
 
 @pytest.mark.slow
+def test_a_host_with_an_old_python_is_a_one_line_error(ssh_hosts: sshd.Hosts) -> None:
+    old_python = shutil.which("python3", path=sshd.SYSTEM_PATH)
+    if not old_python or subprocess.run([old_python, "-c", "import sys; exit(sys.version_info >= (3, 15))"]).returncode:
+        pytest.skip("the system has no older Python")
+    test = example(mode="remote", remote=sshd.remote_for(ssh_hosts, 1, python=old_python))
+    with pytest.raises(UsageError, match=r"is Python 3\.[\d.]+: select 3\.15 or later with --remote-python$") as raised:
+        KIND.open(RuntimeConfig(test, system, deploy(2, None)))
+    assert "\n" not in str(raised.value)
+
+
+@pytest.mark.slow
 def test_a_wrong_host_key_is_rejected_unless_checking_is_off(ssh_hosts: sshd.Hosts, tmp_path: Path) -> None:
     one, other = (host.address for host in ssh_hosts.hosts[:2])
     keys = dict(line.split(" ", 1) for line in ssh_hosts.known_hosts.read_text().splitlines())
