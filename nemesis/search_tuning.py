@@ -242,8 +242,7 @@ FOLLOWER_LAG_NS: Final = 20 * MILLISECOND
 KILLS_AT_SUSPECT: Final = 6
 """The maximum number of stalls per suspected point, if each may end in a kill."""
 
-# The remaining constants affect how a given plan executes. Changing one needs a field in `CompatFlags`, or stored runs
-# will replay differently.
+# The remaining constants affect how a given plan executes. Changing one changes how stored runs replay.
 
 RECOVERY_TIMEOUT_NS: Final = 20 * SECOND
 """The time that a system gets to elect a leader or to serve again, unless it declares a different one."""

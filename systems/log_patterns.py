@@ -1,4 +1,4 @@
-"""The user's rules for a server's log: `fail_on_log` adds failures, and `ignore_in_log` excuses reports.
+"""The user's rules for a server's log: `fail_on_log` adds failures, and `ignore_in_log` ignores reports.
 
 They come from an adapter's attributes, from `x-splitbrain` in a compose file, and from `-o`.
 """

@@ -20,7 +20,6 @@ from typing import Final
 
 from splitbrain.support.linux import pidfd_open
 
-from ..runtimes.adapters.application_contract import ABORTED_ERROR_TEXT
 from ..runtimes.assertions.files import OUTPUT_VARIABLE
 from ..runtimes.assertions.lines import ASSERTION_KEY
 from ..runtimes.tracer.simulation import WORKSPACE
@@ -53,7 +52,7 @@ class ProgramResult:
     @property
     def summary(self) -> str:
         """The exit status and the last lines of output."""
-        status = ABORTED_ERROR_TEXT if self.code is None else f"exit code {self.code}"
+        status = "it took too long" if self.code is None else f"exit code {self.code}"
         tail = " | ".join(self.output.strip().splitlines()[-3:])[-300:]
         return f"{status}: {tail}" if tail else status
 

@@ -61,13 +61,13 @@ class Scenario:
     advances, at least every `POLL_INTERVAL_MS`.
     """
 
-    def __init__(self, runner: Runner, world: Simulation, test: Test) -> None:
-        self.servers = list(world.roles())
+    def __init__(self, runner: Runner, simulation: Simulation, test: Test) -> None:
+        self.servers = list(simulation.roles())
         self.clients = range(test.clients)
         self.random = stream(test.seed, "case")
         self.answers: dict[int, Value] = {}  # The output of each completed operation, by its number.
         self.watchers: list[Callable[[], None]] = []
-        self.world = world
+        self.simulation = simulation
         self._runner = runner
         self._open: dict[int, Invocation] = {}  # by client
         self._busy: dict[int, tuple[Callable[[int], Request], float, float]] = {}
@@ -81,15 +81,15 @@ class Scenario:
 
     @property
     def now(self) -> float:
-        return self.world.now / MILLISECOND
+        return self.simulation.now / MILLISECOND
 
     def wait(self, ms: float, until: Callable[[], object] = lambda: False) -> bool:
         """Advance time by `ms`, or until the condition holds. Return whether it holds."""
-        end = self.world.now + round(ms * MILLISECOND)
+        end = self.simulation.now + round(ms * MILLISECOND)
         while not until():
-            if self.world.now >= end:
+            if self.simulation.now >= end:
                 return False
-            self._advance(min(end, self.world.now + POLL_INTERVAL_MS * MILLISECOND))
+            self._advance(min(end, self.simulation.now + POLL_INTERVAL_MS * MILLISECOND))
             self._keep_busy()
         return True
 
@@ -101,7 +101,7 @@ class Scenario:
     def fail(self, sentence: str, node: str = "") -> NoReturn:
         """Fail the case."""
         # An unmet requirement is recorded as a violation of an invariant named "handout".
-        self._runner.handle(InvariantBroken(HANDOUT, sentence, node or self.servers[0]), self.world.now)
+        self._runner.handle(InvariantBroken(HANDOUT, sentence, node or self.servers[0]), self.simulation.now)
         raise _CaseFailedError
 
     # Operations
@@ -114,9 +114,9 @@ class Scenario:
         """Start an operation, after waiting for the client's previous one to complete."""
         if client in self._open:
             self.finish(self._open[client])
-        op = self._open[client] = self._runner.invoke(Request(f, key, input, client), self.world.now)
+        op = self._open[client] = self._runner.invoke(Request(f, key, input, client), self.simulation.now)
         self._counts_at_invocation[op.operation] = self._message_counts(op)
-        self.world.perform(Invoke(client, op))
+        self.simulation.perform(Invoke(client, op))
         return op
 
     def finish(
@@ -173,7 +173,9 @@ class Scenario:
     def inject(self, family: Family, *nodes: str, **fields: Any) -> int:
         """Begin a fault at these nodes (default: all), or at the trigger `at`. Returns its number, for `heal`."""
         on = ",".join(nodes or self.servers)
-        fault = Fault(unit=next(self._fault_ids), family=family, lasts=0, on=on, **{"at": self.world.now, **fields})
+        fault = Fault(
+            unit=next(self._fault_ids), family=family, lasts=0, on=on, **{"at": self.simulation.now, **fields}
+        )
         self._active_faults.append(fault.unit)
         self._perform(Arm(fault) if isinstance(fault.at, Trigger) else Inject(fault))
         return fault.unit
@@ -211,12 +213,17 @@ class Scenario:
     def separate(self, some: Sequence[str], others: Sequence[str]) -> int:
         """Cut only the links between two sets of nodes."""
         fault = Fault(
-            unit=next(self._fault_ids), family="partition", at=self.world.now, lasts=0, on=",".join(some), shape="link"
+            unit=next(self._fault_ids),
+            family="partition",
+            at=self.simulation.now,
+            lasts=0,
+            on=",".join(some),
+            shape="link",
         )
         self._active_faults.append(fault.unit)
         # Inject the fault with its cut links (`grudge`) already resolved.
-        self.world.begin(Unit(fault=fault, grudge=split(some, others), chosen=tuple(some)))
-        self._advance(self.world.now)
+        self.simulation.begin(Unit(fault=fault, grudge=split(some, others), chosen=tuple(some)))
+        self._advance(self.simulation.now)
         return fault.unit
 
     def lose_replies(self, *nodes: str) -> int:
@@ -236,12 +243,12 @@ class Scenario:
 
     def down(self) -> list[str]:
         """The servers that are killed."""
-        up = self.world.nodes
+        up = self.simulation.nodes
         return [name for name in self.servers if name not in up]
 
     def having(self, role: str, among: Iterable[str] = ()) -> list[str]:
         """The servers that are up and report this role."""
-        roles = self.world.roles()
+        roles = self.simulation.roles()
         return [name for name in among or self.servers if roles.get(name) == role]
 
     def only(self, role: str, among: Iterable[str] = ()) -> str:
@@ -261,7 +268,7 @@ class Scenario:
 
     def probes(self, types: Mapping[str, type | tuple[type, ...]]) -> dict[str, dict[str, Any]]:
         """Return the `probe()` result of each running server, and require entries of these types."""
-        nodes: dict[str, Any] = self.world.nodes
+        nodes: dict[str, Any] = self.simulation.nodes
         results = {name: nodes[name].probe() for name in self.servers if name in nodes}
         for name, probe in results.items():
             for key, kind in types.items():
@@ -275,16 +282,16 @@ class Scenario:
     def require_small(self, servers: Iterable[str], kilobytes: int, after: str) -> None:
         """Require each server's memory and disk to total at most `kilobytes`."""
         for name in servers:
-            size = self.world.size(name) // 1000
+            size = self.simulation.size(name) // 1000
             self.require(size <= kilobytes, f"{name} holds {size:,} kB {after} (limit: {kilobytes} kB)", name)
 
     def _perform(self, action: Action) -> None:
-        self.world.perform(action)
-        self._advance(self.world.now)
+        self.simulation.perform(action)
+        self._advance(self.simulation.now)
 
     def _advance(self, until: int) -> None:
-        for report in self.world.advance(until):
-            self._runner.handle(report, self.world.now)
+        for report in self.simulation.advance(until):
+            self._runner.handle(report, self.simulation.now)
             if isinstance(report, InvariantBroken):
                 raise _CaseFailedError
             if isinstance(report, Completed):
@@ -309,15 +316,17 @@ class Scenario:
 
     def _message_counts(self, op: Invocation) -> tuple[int, int]:
         """The numbers of messages so far from the operation's client, and to it."""
-        return self.world.sent([str(op.node)], self.servers), self.world.sent(self.servers, [str(op.node)])
+        return self.simulation.sent([str(op.node)], self.servers), self.simulation.sent(self.servers, [str(op.node)])
 
     def _fail_on_timeout(self, op: Invocation, within: float) -> NoReturn:
         requests, replies = map(
             int.__sub__, self._message_counts(op), self._counts_at_invocation[op.operation], strict=False
         )
-        roles = ", ".join(f"{name} {role}" for name, role in self.world.roles().items() if role not in ("", "follower"))
+        roles = ", ".join(
+            f"{name} {role}" for name, role in self.simulation.roles().items() if role not in ("", "follower")
+        )
         faults = ", ".join(
-            f"{effect.family} {effect.detail}" for effect in self.world.effects if effect.stopped is None
+            f"{effect.family} {effect.detail}" for effect in self.simulation.effects if effect.stopped is None
         )
         self.fail(
             f"{_format_operation(op)} got no response within {within / 1000:g} s; "

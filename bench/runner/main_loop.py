@@ -65,7 +65,7 @@ def live_checker_for(prepared: PreparedRun, *, has_monitors: bool) -> LiveChecke
     if not test.stop_on_violation:
         return None
     is_rerun = bool(test.plan or test.requests)  # A rerun may look for a crash, which needs no streaming checker.
-    return LiveChecker(prepared.workload.checkers, has_monitors or (is_rerun and _stops_at_symptoms(prepared)))
+    return LiveChecker(prepared.workload.checkers, has_monitors or (is_rerun and prepared.kind.is_expensive))
 
 
 def drive(
@@ -103,8 +103,9 @@ def drive(
                 runner.handle(event, runtime.now)
                 if live_checker is not None:
                     live_checker.on_runtime_event(event, runtime.now)
+            # A crash or a liveness failure also stops an expensive run early.
             if live_checker is not None and (
-                runtime.has_broken_assertion or (_stops_at_symptoms(prepared) and runner.has_failed)
+                runtime.has_broken_assertion or (prepared.kind.is_expensive and runner.has_failed)
             ):
                 live_checker.stop(runtime.now)
             if progress is not None:
@@ -139,8 +140,3 @@ def _finish(runner: Runner, runtime: Runtime, findings: Sequence[Finding]) -> En
     for crash in runtime.last_crashes():
         runner.handle(crash, runtime.now)
     return Ending(findings=findings)
-
-
-def _stops_at_symptoms(prepared: PreparedRun) -> bool:
-    """Whether a crash or a liveness failure also stops the run early, as for simulated external programs."""
-    return prepared.kind.is_expensive

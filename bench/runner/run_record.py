@@ -104,13 +104,13 @@ def record_of(
         clients=test.clients,
         warnings=(*warnings, *_unconfirmed_reads(run.runtime.servers, checked)),
         beyond=tuple(with_client_names(line, names) for line in format_guarantees(checked.graded)),
-        crashes=tuple(map(_with_final_excuse, summary.crashes, observed, strict=False)),
+        crashes=tuple(map(_with_final_ignore_reason, summary.crashes, observed, strict=False)),
         waited=summary.waited,
         started_at=summary.started_at,
         warmed_at=summary.warmed_at,
         tested=replace(
             metrics.tested,
-            unrecovered=sum(map(_is_excused_outage, observed)),
+            unrecovered=sum(map(_is_ignored_outage, observed)),
             ignored_errors=sum(each.count for each in run.runtime.ignored_errors),
         ),
         objection=(objection.grade, objection.sentence) if objection else None,
@@ -233,11 +233,11 @@ def _checker_traceback(checked: Verdicts) -> tuple[str, ...]:
     return next((cast(tuple[str, ...], error.details.get("traceback", ())) for error in errors), ())
 
 
-def _is_excused_outage(failure: Observed) -> bool:
+def _is_ignored_outage(failure: Observed) -> bool:
     return failure.name == LIVENESS and failure.permission is not None
 
 
-def _with_final_excuse(crash: Crash, observed: Observed) -> Crash:
+def _with_final_ignore_reason(crash: Crash, observed: Observed) -> Crash:
     """In a record, a crash that counts has no `excuse`."""
     return crash if observed.possible_explanations else replace(crash, excuse="")
 

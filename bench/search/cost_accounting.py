@@ -31,7 +31,7 @@ def work_of(result: RunResult) -> int:
 class WorkLedger:
     """Tracks the work of each strategy. Runs that are unlikely to find anything new are charged extra.
 
-    With `charges_replacements`, a run with random faults that replaces an unsuitable strategy counts as their work.
+    A run with random faults that replaces an unsuitable strategy counts as their work.
     """
 
     def __init__(

@@ -75,8 +75,8 @@ class Rotation:
         kinds = [variant.kind for variant in self.first]
         return [kind for index, kind in enumerate(kinds) if kinds[:index].count(kind) >= turns.get(kind, 0)]
 
-    def planned_run(self, kind: RunKind, turn: int, number: int) -> Variant:
-        """Return a strategy's next variant. `turn` counts its planned runs, and `number` all runs of the search."""
+    def planned_run(self, kind: RunKind, turn: int) -> Variant:
+        """Return a strategy's next variant. `turn` counts its planned runs."""
         variants = [variant for variant in (*self.first, *self.later) if variant.kind == kind] or [Variant(kind)]
         return variants[turn % len(variants)]
 

@@ -169,7 +169,7 @@ class Scheduler:
 
     def _next_variant(self, number: int) -> Variant:
         kind = "drawn" if self._is_resized(number) else self._next_strategy()
-        variant = self._rotation.planned_run(kind, self._turns[kind], number)
+        variant = self._rotation.planned_run(kind, self._turns[kind])
         self._turns[kind] += 1
         return variant
 

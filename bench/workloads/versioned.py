@@ -72,8 +72,8 @@ def calls(test: Test, random: random.Random) -> Calls:
         may_reject_conflicts = not any(put.has_returned_false for put in puts.values())
         return puts[key].request(key, tries_later_versions=may_reject_conflicts)
 
-    probes = [lambda: Request("get", next(keys)), create]
-    probes.append(lambda: Request("get", newest_key))
+    # The last probe is needed because the final reads do not cover the new keys.
+    probes = [lambda: Request("get", next(keys)), create, lambda: Request("get", newest_key)]
 
     return Calls(
         faults=PerKey(random, {key: value(key) for key in key_names(test)}),

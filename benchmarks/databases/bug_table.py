@@ -42,8 +42,8 @@ class Score:
         return f"{self.outcome} ({pluralize(self.runs, 'run')}, {', '.join(notes)})"
 
 
-Scores = Mapping[tuple[str, int], Sequence[Score]]
-"""The score of each seed, by bug name and planner."""
+Scores = Mapping[str, Sequence[Score]]
+"""The score of each seed, by bug name."""
 
 
 def score(attempts: Sequence[Attempt], cap: int) -> Score:
@@ -77,30 +77,27 @@ def overall(scores: Sequence[Score]) -> Outcome:
     return max(Outcome.MISSED, Outcome.OTHER_FAILURE, Outcome.INCONCLUSIVE, key=lambda outcome: counts[outcome])
 
 
-def report(bugs: Sequence[KnownBug], planners: Sequence[int], seeds: Sequence[int], scores: Scores) -> Iterator[str]:
-    """Yield the lines of the table, the totals of each planner, and the bugs without a reproduction."""
-    header = ["bug", "planner", *(f"seed {seed}" for seed in seeds), "result"]
+def report(bugs: Sequence[KnownBug], seeds: Sequence[int], scores: Scores) -> Iterator[str]:
+    """Yield the lines of the table, the totals, and the bugs without a reproduction."""
+    header = ["bug", *(f"seed {seed}" for seed in seeds), "result"]
     yield _row(header)
     yield "|---" * len(header) + "|"
     for bug in bugs:
         label = bug.name + ("\\*" if bug.tuned else "")
-        for planner in planners:
-            searches = scores[bug.name, planner]
-            yield _row([label, planner, *searches, overall(searches)])
+        yield _row([label, *scores[bug.name], overall(scores[bug.name])])
     yield ""
     yield "Bold: runs until detection. Times are CPU seconds. \\*: the search was tuned on this bug."
     yield f"A bug counts as found if at least {_majority(len(seeds))} of {pluralize(len(seeds), 'seed')} found it."
     yield ""
-    for planner in planners:
-        yield f"- Planner {planner}: {_totals(bugs, planner, scores)}"
+    yield f"Total: {_totals(bugs, scores)}"
     if unreproduced := [bug for bug in bugs if bug.unreproduced]:
         yield from ("", "| no stored plan | reason |", "|---|---|")
         yield from (_row([bug.name, bug.unreproduced]) for bug in unreproduced)
 
 
-def _totals(bugs: Sequence[KnownBug], planner: int, scores: Scores) -> str:
+def _totals(bugs: Sequence[KnownBug], scores: Scores) -> str:
     """For example, `found 3 of 5 (1 of 2 untuned); missed: 2`."""
-    outcomes = {bug.name: overall(scores[bug.name, planner]) for bug in bugs}
+    outcomes = {bug.name: overall(scores[bug.name]) for bug in bugs}
     counts = Counter(outcomes.values())
     untuned = [outcomes[bug.name] for bug in bugs if not bug.tuned]
     found = f"found {counts[Outcome.FOUND]} of {len(bugs)} ({untuned.count(Outcome.FOUND)} of {len(untuned)} untuned)"

@@ -27,7 +27,6 @@ from cpu_time import adopt_orphans
 
 from splitbrain.errors import SplitbrainError
 from splitbrain.nemesis.search_tuning import MOVE_ORDER
-from splitbrain.nemesis.selection import PLANNER
 from splitbrain.reports.metrics.search_cost import RunKind
 
 KNOWN = benchmark()
@@ -37,11 +36,10 @@ SEEDS = (21001, 22001, 23001)
 
 @dataclass(frozen=True)
 class Measurement:
-    """The settings of the searches. Each bug gets one search for each planner and seed."""
+    """The settings of the searches. Each bug gets one search for each seed."""
 
     folder: Path
     seeds: Sequence[int]
-    planners: Sequence[int]
     cap: int
     mode: str
     without: Sequence[str]
@@ -49,12 +47,12 @@ class Measurement:
     def run(self, bugs: Sequence[KnownBug]) -> bool:
         """Finish all searches, one seed at a time. Return whether all of them could run."""
         has_errors = False
-        for seed, bug, planner in product(self.seeds, bugs, self.planners):
-            label = f"{bug.name}, planner {planner}, seed {seed}"
-            path = self.path(bug, planner, seed)
+        for seed, bug in product(self.seeds, bugs):
+            label = f"{bug.name}, seed {seed}"
+            path = self.path(bug, seed)
             next_run = len(read_attempts(path)) + 1
             try:
-                test = KNOWN.test_of(bug, self.folder, mode=self.mode, planner=planner, seed=seed)
+                test = KNOWN.test_of(bug, self.folder, mode=self.mode, seed=seed)
                 for number, attempt in enumerate(search(bug, test, path, self.cap, self.without), next_run):
                     click.echo(f"{label}, run {number}: {attempt}", err=True)
             except SplitbrainError as error:
@@ -63,14 +61,13 @@ class Measurement:
         return not has_errors
 
     def table(self, bugs: Sequence[KnownBug]) -> str:
-        scores = {(bug.name, planner): self.scores(bug, planner) for bug, planner in product(bugs, self.planners)}
-        return "\n".join(report(bugs, self.planners, self.seeds, scores))
+        return "\n".join(report(bugs, self.seeds, {bug.name: self.scores(bug) for bug in bugs}))
 
-    def scores(self, bug: KnownBug, planner: int) -> list[Score]:
-        return [score(read_attempts(self.path(bug, planner, seed)), self.cap) for seed in self.seeds]
+    def scores(self, bug: KnownBug) -> list[Score]:
+        return [score(read_attempts(self.path(bug, seed)), self.cap) for seed in self.seeds]
 
-    def path(self, bug: KnownBug, planner: int, seed: int) -> Path:
-        variant = "-without-".join([f"{self.mode}-planner-{planner}", *sorted(self.without)])
+    def path(self, bug: KnownBug, seed: int) -> Path:
+        variant = "-without-".join([self.mode, *sorted(self.without)])
         return self.folder / "results" / variant / f"{bug.name}-{seed}.jsonl"
 
 
@@ -84,16 +81,21 @@ def is_installed(bug: KnownBug, folder: Path) -> bool:
     return True
 
 
-def reproduce(bugs: Sequence[KnownBug], folder: Path) -> bool:
-    """Run each stored plan once. Return whether all of them showed their bug."""
+def reproduce(bugs: Sequence[KnownBug], folder: Path, seeds: range) -> bool:
+    """Run each stored plan with one seed after another, until it shows its bug. Return whether all of them did."""
     has_errors = False
     for bug in bugs:
         if bug.unreproduced:
             click.echo(f"{bug.name}: no stored plan. {bug.unreproduced}")
             continue
-        attempt = run_once(bug, KNOWN.test_of(bug, folder, **bug.reproduction_arguments()))
-        click.echo(f"{bug.name}: {attempt}" if attempt.shows_bug else f"{bug.name}: NOT REPRODUCED: {attempt}")
-        has_errors |= not attempt.shows_bug
+        for seed in seeds:
+            attempt = run_once(bug, KNOWN.test_of(bug, folder, seed=seed, **bug.reproduction_arguments()))
+            click.echo(f"{bug.name}, seed {seed}: {attempt}")
+            if attempt.shows_bug:
+                break
+        else:
+            click.echo(f"{bug.name}: NOT REPRODUCED")
+            has_errors = True
     return not has_errors
 
 
@@ -108,14 +110,6 @@ def bugs_named(names: Sequence[str]) -> list[KnownBug]:
 @click.command(help=__doc__, context_settings={"show_default": True})
 @click.option("--runs", "cap", default=15, type=click.IntRange(1), help="The maximum number of runs in a search.")
 @click.option("--seed", "seeds", multiple=True, default=SEEDS, help="The first seed of a search. Repeatable.")
-@click.option(
-    "--planner",
-    "planners",
-    multiple=True,
-    default=[PLANNER],
-    type=click.IntRange(1, PLANNER),
-    help="The planner version. Repeat it to compare planners on the same seeds.",
-)
 @click.option("--mode", default="simulated", type=click.Choice(["simulated", "real"]), help="Where the servers run.")
 @click.option(
     "--without",
@@ -124,7 +118,7 @@ def bugs_named(names: Sequence[str]) -> list[KnownBug]:
     help="Disable a strategy or a crash-point move. Repeatable.",
 )
 @click.option("--report", "only_report", is_flag=True, help="Print the stored results, and run nothing.")
-@click.option("--reproduce", "only_reproduce", is_flag=True, help="Run the stored plans instead of searching.")
+@click.option("--reproduce", "only_reproduce", is_flag=True, help="Search only for a seed for each stored plan.")
 @click.argument("folder", type=click.Path(file_okay=False, resolve_path=True, path_type=Path))
 @click.argument("names", nargs=-1, metavar="[BUG]...")
 def main(names: tuple[str, ...], only_report: bool, only_reproduce: bool, **settings: Any) -> None:
@@ -138,7 +132,8 @@ def main(names: tuple[str, ...], only_report: bool, only_reproduce: bool, **sett
         return
     installed = [bug for bug in bugs if is_installed(bug, measurement.folder)]
     if only_reproduce:
-        succeeded = reproduce(installed, measurement.folder)
+        first_seed = measurement.seeds[0]
+        succeeded = reproduce(installed, measurement.folder, range(first_seed, first_seed + measurement.cap))
     else:
         succeeded = measurement.run(installed)
         click.echo(measurement.table(bugs))

@@ -31,7 +31,6 @@ from splitbrain.bench.definition import catalogue
 from splitbrain.bench.investigation import Investigation
 from splitbrain.bench.shrinking.shrinker import shrink
 from splitbrain.bench.time_budget import TimeBudget
-from splitbrain.nemesis.selection import PLANNER
 from splitbrain.reports.metrics.search_cost import SearchCost
 from splitbrain.reports.model.failure import FailureKind, failures_of
 from splitbrain.reports.model.pass_rule import permits_pass
@@ -124,7 +123,6 @@ def main() -> None:
 @click.option("--seed", default=1, help="The first seed.")
 @click.option("--liveness", is_flag=True, help="Also count lost liveness.")
 @click.option("--invariants", is_flag=True, help="Count any failure, including broken invariants and crashes.")
-@click.option("--planner", default=PLANNER, help="The planner version.")
 @click.option("--shrink", "shrinks", is_flag=True, help=f"Shrink each failure for {SHRINK_SECONDS} CPU seconds.")
 def bugs(
     systems: tuple[str, ...],
@@ -136,14 +134,13 @@ def bugs(
     seed: int,
     liveness: bool,
     invariants: bool,
-    planner: int,
     shrinks: bool,
 ) -> None:
     visible = ("answer", "liveness") if liveness else ("answer",)
-    wanted, goal = (get_args(FailureKind), "all") if invariants else (visible, "linearizable")
+    wanted, fail_on = (get_args(FailureKind), "all") if invariants else (visible, "linearizable")
     settings = dict(option.split("=", 1) for option in options)
     tests = [
-        Test(system, bug=bug, options=settings, upgrade=upgrade, mode="simulated", fail_on=goal, planner=planner)
+        Test(system, bug=bug, options=settings, upgrade=upgrade, mode="simulated", fail_on=fail_on)
         for system in systems
         for bug in names or catalogue.system(system).bugs or [None]
     ]

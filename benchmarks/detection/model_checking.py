@@ -41,15 +41,15 @@ def speed() -> None:
 @main.command()
 @click.argument("names", nargs=-1)
 @click.option("--seconds", default=60.0)
-@click.option("--fail-on", "goals", multiple=True)
-def bugs(names: tuple[str, ...], seconds: float, goals: tuple[str, ...]) -> None:
+@click.option("--fail-on", "fail_on", multiple=True)
+def bugs(names: tuple[str, ...], seconds: float, fail_on: tuple[str, ...]) -> None:
     """Search for each bug with the defaults of the command. A bug counts if an ordinary run of its trace fails."""
     found = []
     for name, _, only in (each.partition(":") for each in names or SYSTEMS):
         for bug in [only] if only else catalogue.system(name).bugs:
             test = Test(system=name, bug=bug, seed=0, clients=3, keys=1)
-            larger = Problem(test, goals) if test.servers > 3 else None
-            problem = Problem(replace(test, servers=min(test.servers, 3)), goals)
+            larger = Problem(test, fail_on) if test.servers > 3 else None
+            problem = Problem(replace(test, servers=min(test.servers, 3)), fail_on)
             explored = explore(problem, Strategy(seconds=seconds, larger=larger, shrink_seconds=0))
             outcome: str = explored.verdict
             if failed := explored.failed:

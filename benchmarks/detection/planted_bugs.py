@@ -1,6 +1,6 @@
 """How soon the default faults find bugs in services whose timers take seconds.
 
-    python benchmarks/detection/planted_bugs.py [--limit 20] [--first 0] [--planner N] [--operations N] [SERVICE|BUG...]
+    python benchmarks/detection/planted_bugs.py [--limit 20] [--first 0] [--operations N] [SERVICE|BUG...]
 
 `planted_bugs.toml` has the bugs, as small edits of the services of `false_alarms.py`. Most need two faults together.
 Each bug runs with one seed after the other, until a run fails or its CPU seconds are used up.
@@ -19,7 +19,6 @@ from splitbrain.bench.campaign.execution.job import Job
 from splitbrain.bench.campaign.execution.loop import run_until
 from splitbrain.bench.campaign.execution.pool import Pool
 from splitbrain.bench.campaign.execution.row import ResultRow
-from splitbrain.nemesis.selection import PLANNER
 from splitbrain.support.cores import cores
 
 HERE = Path(__file__).resolve().parent
@@ -59,20 +58,17 @@ def fails(row: ResultRow) -> bool:
 @click.command(help=__doc__)
 @click.option("--limit", default=20.0, help="CPU seconds for each bug.")
 @click.option("--first", default=0, help="The first seed.")
-@click.option("--planner", default=PLANNER, help="The version of the planner.")
 @click.option("--operations", type=int, help="Operations in each run, instead of the default.")
 @click.option("--processes", default=cores(), help="Number of runs at a time.")
 @click.argument("names", nargs=-1)
-def main(
-    limit: float, first: int, planner: int, operations: int | None, processes: int, names: tuple[str, ...]
-) -> None:
+def main(limit: float, first: int, operations: int | None, processes: int, names: tuple[str, ...]) -> None:
     bugs = [bug for bug in planted_bugs() if not names or bug.service in names or bug.name in names]
     found = 0
     click.echo("| service | bug | faults | runs | CPU seconds | found by |\n|---|---|---|---|---|---|")
     with tempfile.TemporaryDirectory() as folder, Pool(processes) as pool:
         for bug in bugs:
             system = str(bug.plant(Path(folder)))
-            tests = (Test(system, seed=seed, planner=planner, operations=operations) for seed in count(first))
+            tests = (Test(system, seed=seed, operations=operations) for seed in count(first))
             jobs = (Job(number=number, test=test) for number, test in enumerate(tests))
             rows, failed = run_until(jobs, pool, fails, limit)
             cpu = sum(row.cpu for row in rows)

@@ -52,14 +52,13 @@ class Sample:
 @click.option("--seeds", default=10, show_default=True)
 @click.option("--operations", default=100, show_default=True)
 @click.option("--profile", type=click.Choice(["docker", "pod"]), default="docker", show_default=True)
-@click.option("--old", help="The Python of release 0.8, to compare with it too. All runs then use its planner.")
+@click.option("--old", help="The Python of another release, 0.13 or later, to compare with it too.")
 def main(systems: tuple[str, ...], seeds: int, operations: int, profile: str, old: str | None) -> None:
-    # In release 0.8, `Test` accepts `mode` only by its former name.
     fields = {"mode": "simulated", "faults": "partition,kill,power", "operations": operations, "date": "seeded"}
     confined = [sys.executable, str(CONFINE), profile, sys.executable]
     pythons = {"namespaces": [sys.executable], "confined": confined, "rerun": confined}
     if old:
-        pythons["0.8"], fields["planner"] = [old], 6
+        pythons["other release"] = [old]
     has_passed = True
     with tempfile.TemporaryDirectory() as folder:
         write_templates(folder, old or sys.executable)

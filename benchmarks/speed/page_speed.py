@@ -4,7 +4,7 @@
     python benchmarks/speed/page_speed.py --baseline PROGRAM
 
 Without PAGEs, it shrinks a failure of each bundled store and opens those reports. `--baseline` compares CPU times with
-the `splitbrain` program of another release.
+the `splitbrain` program of another release, which may choose other faults for the same seeds.
 """
 
 import argparse
@@ -25,8 +25,7 @@ FAILING = (
     "sharded --bug serves-on --seed 100",
 )
 PASSING = ("primary_backup --seed 1", "exactly_once --seed 1 --operations 5000 --rate 500 --time 60s")
-OPTIONS = ("--planner", "5", "--fail-on", "linearizable", "--jobs", "1")
-"""Every release since 0.7 draws the same faults with this planner."""
+OPTIONS = ("--fail-on", "linearizable", "--jobs", "1")
 REPEATS, STEPS = 3, 30
 FLAGS = [
     "--no-sandbox",

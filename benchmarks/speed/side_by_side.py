@@ -1,7 +1,6 @@
 """Compares the CPU time and memory of simulated runs with another Splitbrain version.
 
-    python benchmarks/speed/side_by_side.py OTHER_PYTHON [--seeds 1] [--time 10s] [--planner 4] [--repeats 0]
-        [SYSTEM...]
+    python benchmarks/speed/side_by_side.py OTHER_PYTHON [--seeds 1] [--time 10s] [--repeats 0] [SYSTEM...]
 
 OTHER_PYTHON is the interpreter of an environment with the other version. Each run is a new process, and the versions
 alternate in short time slices. The figures include the tracer, servers and clients.
@@ -9,8 +8,8 @@ alternate in short time slices. The figures include the tracer, servers and clie
 The system `tutorial` is the tutorial's server with 3,000 operations and no faults, and `short` has 20 operations. These
 two run as commands, so they also write reports.
 
-Versions may plan different faults for a seed; pass the older one's `--planner` to get the same faults. `--repeats`
-reruns each seed with this version, and the last column counts the identical reruns.
+Versions may plan different faults for a seed. The hashes show whether they made the same run. `--repeats` reruns each
+seed with this version, and the last column counts the identical reruns.
 """
 
 import json
@@ -28,7 +27,6 @@ TUTORIAL_OPTIONS = {
     "tutorial": "--operations 3000 --clients 5 --keys 5 --rate 500 --time 100s",
     "short": "--operations 20",
 }
-# This also runs under old releases, so it passes `mode` by its former name.
 PROGRAM = """
 import json, sys, splitbrain
 result = splitbrain.run(mode="simulated", rate=50, **json.loads(sys.argv[1]))
@@ -67,12 +65,11 @@ def compare(other: str, system: str, options: dict[str, object], repeats: int, f
 @click.command(help=__doc__)
 @click.option("--seeds", default=1, type=click.IntRange(1), help="The number of seeds for each system.")
 @click.option("--time", help="The length of the fault phase. [default: that of a run]")
-@click.option("--planner", type=click.IntRange(1), help="The planner of both versions. [default: each its own]")
 @click.option("--repeats", default=0, type=click.IntRange(0), help="The number of repeats of each run.")
 @click.argument("other", type=click.Path(exists=True, dir_okay=False, executable=True, path_type=Path))
 @click.argument("systems", nargs=-1)
-def main(seeds: int, repeats: int, other: Path, systems: tuple[str, ...], **options: object) -> None:
-    test_options = {name: value for name, value in options.items() if value is not None}
+def main(seeds: int, repeats: int, other: Path, systems: tuple[str, ...], time: str | None) -> None:
+    test_options = {"time": time} if time else {}
     click.echo(
         "| system | seed | other version | this version | times as fast | identical reruns |\n" + "|---" * 6 + "|"
     )

@@ -200,10 +200,10 @@ class FaultInjector:
         """
         self._servers.kill(name, "kill")
         self._role_log.record(self._time.now, name, "")
-        excuse = self.explain_exit(name, may_be_watchdog=may_be_watchdog)
-        if not self.is_damaged(name) and excuse != DISK_STALL:  # After a disk stall, the power failure restarts it.
-            self._lifecycle.mark_exited(name, restarts_soon=bool(excuse))
-        return excuse
+        reason = self.explain_exit(name, may_be_watchdog=may_be_watchdog)
+        if not self.is_damaged(name) and reason != DISK_STALL:  # After a disk stall, the power failure restarts it.
+            self._lifecycle.mark_exited(name, restarts_soon=bool(reason))
+        return reason
 
     def explain_exit(self, name: str, *, may_be_watchdog: bool) -> str:
         """Like `exit_ignore_reason`, but a hanging sync explains an exit that may be deliberate, as `DISK_STALL`."""

@@ -25,7 +25,7 @@ RESET_SHARE: Final = 1 / 2
 
 def with_connection_errors(plan: Plan, test: Parameters) -> Plan:
     """Return the plan with these faults. They have their own random streams, so all other draws stay the same."""
-    # Leave the plans of earlier planners, handwritten schedules and applications (interdependent services) unchanged.
+    # Leave handwritten schedules and applications (interdependent services) unchanged.
     # `can_reset` means external programs on a network that can reset connections.
     if not test.can_reset or test.schedule or not serves_during_faults(test.model):
         return plan

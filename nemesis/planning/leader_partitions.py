@@ -62,7 +62,7 @@ def redelivery(test: Parameters, unit: int) -> tuple[Fault, ...]:
 
 
 def _can_redeliver(test: Parameters) -> bool:
-    """Redelivery needs planner 6, and simulated Python nodes (`is_inspected`) that are not asyncio services."""
+    """Redelivery needs simulated Python nodes (`is_inspected`) that are not asyncio services."""
     return test.is_inspected and not test.is_service
 
 

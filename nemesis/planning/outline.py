@@ -43,7 +43,7 @@ STOPS_WRITING_SHARE: Final = 1 / 4
 
 
 def outline_of(test: Parameters) -> Outline:
-    """Return the seed's outline. Old planners, and tests without generated faults or requests, get a plain one."""
+    """Return the seed's outline. A test without generated faults or requests gets a plain one."""
     if test.schedule or test.has_requests or test.faults == NONE:
         return Outline(test.time)
     random = stream(test.seed, "nemesis", "outline")

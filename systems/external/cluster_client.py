@@ -69,7 +69,7 @@ class ClusterClient:
         return self.system.database
 
     def option_values(self) -> dict[str, tuple[str, ...]]:
-        """Return the values of each of `options`. The first is the default, which may depend on the run's release."""
+        """Return the values of each of `options`. The first is the default."""
         return {name: values for name, values in self.system.options.items() if name in self.options}
 
     def watch(self, site: Site) -> Statuses:

@@ -72,7 +72,7 @@ def kills_during_syncs(run: Scenario) -> None:
         run.inject("kill", "s1", at=Trigger(moment="sync_start", node="s1"))
         run.append()
         run.wait(30)
-        if "s1" in run.world.nodes:
+        if "s1" in run.simulation.nodes:
             run.kill()
         stores.recover(run, "x")
 

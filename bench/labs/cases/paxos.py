@@ -88,7 +88,7 @@ def one_proposer(run: Scenario) -> None:
         peers.begin(instance, [run.servers[instance % 3]])
         peers.decide([instance])
     peers.expect("max", 9, "after instances 0 to 9")
-    sent = run.world.sent(run.servers, run.servers)
+    sent = run.simulation.sent(run.servers, run.servers)
     run.require(sent <= 180, f"the peers sent {sent:,} messages for ten agreements (limit: 180)")
 
 
@@ -179,7 +179,7 @@ class Rules:
                 run.fail(f"{name}'s probe()['promised']: expected (number, name), got {probe['promised']!r:.60}", name)
         for name, probe in probes.items():
             new = {**probe, "leads": name in leaders}
-            incarnation = (name, run.world.epoch(name))
+            incarnation = (name, run.simulation.epoch(name))
             if new != self._last_probes.get(incarnation):
                 self._check(incarnation, self._last_probes.get(incarnation, new), new, probes)
                 self._last_probes[incarnation] = new

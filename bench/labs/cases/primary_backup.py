@@ -152,11 +152,11 @@ def clients_remember_the_view(run: Scenario) -> None:
     in 25 ms from each server. Then the view service is cut off, and the store must still respond."""
     _members(run)
     begun = run.now
-    queries = run.world.sent(["c0"], ["vs"])
-    pings = run.world.sent(run.servers, ["vs"])
+    queries = run.simulation.sent(["c0"], ["vs"])
+    pings = run.simulation.sent(run.servers, ["vs"])
     stores.appends(run, 100)
-    queries = run.world.sent(["c0"], ["vs"]) - queries
-    pings = run.world.sent(run.servers, ["vs"]) - pings
+    queries = run.simulation.sent(["c0"], ["vs"]) - queries
+    pings = run.simulation.sent(run.servers, ["vs"]) - pings
     run.require(
         queries <= 10, f"c0 sent {queries} messages to the view service during 100 operations (limit: 10)", "c0"
     )

@@ -24,7 +24,7 @@ class Rules:
         leaders = run.having("leader")
         for name, probe in probes.items():
             new = {**probe, "leads": name in leaders}
-            incarnation = (name, run.world.epoch(name))
+            incarnation = (name, run.simulation.epoch(name))
             if new != self._last_probes.get(incarnation):
                 self._check(name, self._last_probes.get(incarnation, new), new)
                 self._last_probes[incarnation] = new
@@ -73,7 +73,7 @@ def first_election(run: Scenario) -> None:
     run.only("leader")
     run.wait(1000)
     term = run.probes(PROBE)[run.only("leader")]["term"]
-    before = run.world.sent(run.servers, run.servers)
+    before = run.simulation.sent(run.servers, run.servers)
     run.wait(2000)
     for name, probe in run.probes(PROBE).items():
         run.require(
@@ -81,7 +81,7 @@ def first_election(run: Scenario) -> None:
             f"{name} is in term {probe['term']}, although no fault affected the leader of term {term}",
             name,
         )
-    sent = run.world.sent(run.servers, run.servers) - before
+    sent = run.simulation.sent(run.servers, run.servers) - before
     run.require(sent <= 400, f"the idle servers sent {sent:,} messages in 2 s (limit: 400)")
 
 

@@ -71,9 +71,9 @@ def speed(run: Scenario) -> None:
     """Without faults, 100 appends of one client take at most 3.3 s, and at most 15 messages for each server each."""
     leader(run)
     begun = run.now
-    before = run.world.sent(run.servers, run.servers)
+    before = run.simulation.sent(run.servers, run.servers)
     appends(run, 100)
-    sent = run.world.sent(run.servers, run.servers) - before
+    sent = run.simulation.sent(run.servers, run.servers) - before
     most = 1500 * len(run.servers)
     run.require(run.now - begun <= 3300, f"100 appends took {(run.now - begun) / 1000:.2f} s (limit: 3.3 s)")
     run.require(sent <= most, f"the servers sent {sent:,} messages for 100 appends (limit: {most:,})")

@@ -9,8 +9,7 @@ with *moves*, one method each. Meanwhile, `CrashPointSelector` decides independe
 Moves need no knowledge of the server. Each starts once all servers are ready and all clients were served. If that does
 not happen, the fault phase ends, so that no further fault repairs the system or hides the cause.
 
-Moves are coroutines (stepped.py): `yield Until(time, condition)` waits for whichever comes first. The flags in
-`test.rules` are false only in replays of earlier releases.
+Moves are coroutines (stepped.py): `yield Until(time, condition)` waits for whichever comes first.
 """
 
 from collections.abc import Callable, Iterator, Mapping

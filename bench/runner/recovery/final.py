@@ -1,4 +1,4 @@
-"""The final requests of a system that does not promise to recover, and of planners 4 to 6. See also final_reads.py."""
+"""The final requests of a system that does not promise to recover. See also final_reads.py."""
 
 from collections import deque
 from collections.abc import Callable

@@ -110,8 +110,8 @@ class FinalReads:
         """Choose the client that has failed least, among those that must succeed if there are any."""
 
         def rank(thread: int) -> tuple[bool, int, int]:
-            is_excused = not self._must_succeed(attempts.request, thread)
-            return is_excused, attempts.failures_by_thread[thread], self._failures_by_thread[thread]
+            may_fail = not self._must_succeed(attempts.request, thread)
+            return may_fail, attempts.failures_by_thread[thread], self._failures_by_thread[thread]
 
         return min(context.free, key=rank) if attempts.request.thread is None else attempts.request.thread
 

@@ -13,8 +13,7 @@ Maelstrom's workloads send their probes last, because an update could repair wha
 `Recovery.liveness` then gives the verdict. A client whose assigned server is gone is *stranded*, and need not succeed.
 If external servers serve no client for a whole bound, the verdict is known, and the runner skips the rest (`is_stuck`).
 
-In a shrunk test, `test.requests` replaces all these requests. The flags in `test.rules` are false only in replays of
-earlier releases.
+In a shrunk test, `test.requests` replaces all these requests.
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -113,7 +112,7 @@ class Recovery:
         self._replaces_patient_clients = expects_patient_clients(system) and replaces_clients(system)
         self._first_unfinished_at = NEVER
         self._slow = _only_final(calls) if test.requests else set()
-        self._key_reads = key_reads if not test.requests else ()
+        self._key_reads = () if test.requests else key_reads
         self._keyed: KeyedProbes | None = None
         self._final_reads: FinalReads | None = None
         self._final_writes: FinalWrites | None = None

@@ -90,11 +90,11 @@ class CrashReporter:
     def _report(self, server: Server, sentence: str, origin: Origin, details: str = "", *, is_down: bool) -> None:
         name = server.name
         explain = self._injector.exited if is_down else self._injector.explain_exit
-        excuse = explain(name, may_be_watchdog=self._may_have_watchdog(server) and may_excuse(DISK_STALL, origin))
-        self.has_crashed |= is_down and not excuse
-        if server.log_stop_offset is not None and not excuse:
+        reason = explain(name, may_be_watchdog=self._may_have_watchdog(server) and may_excuse(DISK_STALL, origin))
+        self.has_crashed |= is_down and not reason
+        if server.log_stop_offset is not None and not reason:
             self.shutdown_crashes += 1
-        self._events.append(Crashed(name, sentence, excuse, details=details, origin=origin, log=last_log_lines(server)))
+        self._events.append(Crashed(name, sentence, reason, details=details, origin=origin, log=last_log_lines(server)))
         if self._injector.is_damaged(name):
             self._on_corrupt_server_exit()
 

@@ -194,8 +194,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         """The threads that have only read since their last new connection."""
         self._last_fault_time = 0
         self._coverage_warnings: tuple[str, ...] = ()
-        knows_responders = is_declared_store(database) and not clients_choose_server(system)
-        self._infers_leader = knows_responders
+        self._infers_leader = is_declared_store(database) and not clients_choose_server(system)
         inference = LeaderInference(self._contacts.values(), self._injector.effects.values())
         self._inbox = Inbox(
             timers,
@@ -529,7 +528,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             return POLL_INTERVAL_SECONDS
         if self._infers_leader and not self._injector.effects and not any(map(is_leader, self._servers.values())):
             return POLL_INTERVAL_SECONDS  # The first fault follows the first election closely.
-        # The interval is fixed in real time, in replays of earlier releases, and during startup.
+        # The interval is fixed in real time and during startup.
         if backend.simulator is None or not self._clients:
             return backend.idle_poll_seconds
         quiet_seconds = (self.now - max(self._last_fault_time, self._inbox.last_change)) / SECOND

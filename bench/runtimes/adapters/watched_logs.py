@@ -16,7 +16,7 @@ from .server import Server
 
 
 def watch_logs(backend: Backend, servers: Iterable[Server], injector: FaultInjector) -> LogWatcher:
-    """Return the watcher of a run. In a replay of a release before 0.12, it watches nothing."""
+    """Return the watcher of a run."""
     config, clock = backend.config, backend.clock
     watcher = LogWatcher(
         lambda: clock.origin + clock.now,  # `now` alone is reset to 0 after the startup.

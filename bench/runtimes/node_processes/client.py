@@ -1,4 +1,4 @@
-"""A client of the local runtime: a node that runs in Splitbrain's own process."""
+"""A client in real mode: a node that runs in Splitbrain's own process."""
 
 from splitbrain.histories.event import Invocation
 

@@ -1,4 +1,4 @@
-"""Link faults in the local runtime. They act on packets if the network supports that, and otherwise on messages."""
+"""Link faults in real mode. They act on packets if the network supports that, and otherwise on messages."""
 
 from collections.abc import Mapping
 

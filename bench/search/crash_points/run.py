@@ -1,7 +1,7 @@
 """Runs one crash-point test, checks whether a risky move explains its failure, and localizes the crash point.
 
 A *risky move* (`Risk`) is a time skip or the use of large values. Either can break a correct server, so control runs
-decide whether the failure counts, is ignored ("excused") or is unknown. The `witness` is the run that shows which.
+decide whether the failure counts, is ignored or is unknown. The `witness` is the run that shows which.
 """
 
 from collections.abc import Collection
