@@ -5,6 +5,7 @@ import gc
 import lzma
 import os
 import signal
+import subprocess
 import sys
 import zlib
 from collections.abc import Callable, Generator, Iterator
@@ -62,6 +63,7 @@ def pytest_xdist_auto_num_workers(config: pytest.Config) -> int | None:
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--no-skips", action="store_true", help="Count a test that is skipped as a failure.")
+    parser.addoption("--fork-here", action="store_true", help="Run the tests marked `forks` in this process.")
     parser.addoption("--part", type=_part, metavar="K/N", help="Split the tests into N parts, and run part K.")
     parser.addoption("--tier-report", action="store_true", help="List the tests that cost more than their tier allows.")
 
@@ -123,12 +125,25 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
     return report
 
 
+def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
+    """Run a test marked `forks` in a new interpreter, because pytest-xdist and earlier tests leave threads running."""
+    config = pyfuncitem.config
+    if not pyfuncitem.get_closest_marker("forks") or config.getoption("fork_here"):
+        return None
+    command = [sys.executable, "-m", "pytest", "-q", "-n0", "-m", "forks", "--fork-here", pyfuncitem.nodeid]
+    done = subprocess.run(command, cwd=config.rootpath, capture_output=True, text=True)
+    if done.returncode:
+        pytest.fail(done.stdout + done.stderr, pytrace=False)
+    return True
+
+
 def pytest_terminal_summary(terminalreporter: Any) -> None:
     if terminalreporter.stats.get("skipped") and not terminalreporter.hasopt("s"):
         terminalreporter.write_line("To see why tests were skipped, pass -rs.")
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    config.addinivalue_line("markers", "forks: calls os.fork, so it runs in a new interpreter without other threads")
     if config.getoption("tier_report", False):
         config.pluginmanager.register(TierReport())
     # Adopt the orphaned children of killed xdist workers.

@@ -13,13 +13,14 @@ A *service* is the user's ordinary asyncio or threaded code, run in the simulato
 import _thread
 import sys
 import threading
-import time
 import types
+from collections.abc import Iterator
 from typing import Final
 
 import click
 
 from splitbrain.reports.formatting.text import printable
+from splitbrain.support.background import PeriodicThread
 from splitbrain.support.debugger import is_at_breakpoint
 
 WARN_SECONDS: Final = 5
@@ -36,13 +37,13 @@ def watch_handlers() -> None:
 
     Wall time never decides a verdict, because an interrupted run has none.
     """
-    threading.Thread(target=_watch, args=(threading.get_ident(),), daemon=True).start()
+    PeriodicThread(_watch(threading.get_ident())).start()
 
 
-def _watch(thread: int) -> None:
+def _watch(thread: int) -> Iterator[float]:
     previous_handler, seconds = None, 0
     while True:
-        time.sleep(1)
+        yield 1
         frame = sys._current_frames().get(thread)
         handler = None if is_at_breakpoint(frame) else handler_of(frame)
         # Each call has its own frame object, so the same object means that the call has not returned.

@@ -15,6 +15,7 @@ lazy from rich.text import Text
 
 from splitbrain.reports.formatting.text import printable
 from splitbrain.reports.terminal.line import STYLES, Line, paint
+from splitbrain.support.background import PeriodicThread
 
 from ..definition.paths import display_path as display_path
 from .output import echo
@@ -89,10 +90,9 @@ class Reporter:
             else LOG_INTERVAL_SECONDS[verbosity()]
         )
         self._lock = threading.Lock()
-        self._closed = threading.Event()
         self._progress: Progress | None = None
         self._phase_started_at = time.monotonic()
-        self._thread = threading.Thread(target=self._update_periodically, daemon=True)
+        self._thread = PeriodicThread(self._updates())
         self._thread.start()
 
     def __call__(self, progress: Progress) -> None:
@@ -122,18 +122,22 @@ class Reporter:
 
     def close(self) -> None:
         """Stop the updates, and clear the progress line."""
-        self._closed.set()
-        self._thread.join()
+        self._thread.stop()
         self._status.clear()
 
-    def _update_periodically(self) -> None:
+    def _updates(self) -> Iterator[float]:
         interval, max_interval = self._intervals
-        while not self._closed.wait(interval):
+        while True:
+            yield interval
             interval = min(interval * 1.5, max_interval)
-            if self._progress is not None:
-                text = self._progress.text(time.monotonic() - self._phase_started_at)
-                with self._lock, suppress(OSError):
-                    self._status.set_progress(f"{self.label}: {text}")
+            # Skip an update instead of waiting for the lock, because a `silent` block may wait for this thread to stop.
+            if self._progress is not None and self._lock.acquire(blocking=False):
+                try:
+                    text = self._progress.text(time.monotonic() - self._phase_started_at)
+                    with suppress(OSError):
+                        self._status.set_progress(f"{self.label}: {text}")
+                finally:
+                    self._lock.release()
 
 
 @contextmanager

@@ -13,6 +13,7 @@ from typing import Final, NoReturn
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.errors import SplitbrainError
+from splitbrain.support.background import fork
 from splitbrain.support.interrupts import INTERRUPTS, blocked, unblocked
 
 from ..definition.test import Test
@@ -69,10 +70,10 @@ class Workers:
 
     def _collect(self) -> None:
         """Wait briefly for an attempt to finish, and store its result."""
-        ready = wait([fork.receiver for fork in self._running.values()], CHECK_INTERVAL_SECONDS)
+        ready = wait([child.receiver for child in self._running.values()], CHECK_INTERVAL_SECONDS)
         if not ready:
             return
-        test = next(test for test, fork in self._running.items() if fork.receiver in ready)
+        test = next(test for test, child in self._running.items() if child.receiver in ready)
         try:
             self._done[test] = self._running[test].receiver.recv()
         except EOFError, OSError:  # The child was killed, or raised an error that the user must see.
@@ -86,7 +87,7 @@ class _Fork:
     def __init__(self, test: Test) -> None:
         self.receiver, sender = Pipe(duplex=False)
         parent = os.getpid()
-        self._pid = os.fork()
+        self._pid = fork()
         if not self._pid:
             _serve(test, sender, parent)
         sender.close()

@@ -202,7 +202,7 @@ def test_a_campaign_that_is_interrupted_in_a_rerun_has_stored_its_failure(monkey
 @pytest.mark.slow
 def test_a_known_failure_hides_no_failure_of_its_reruns(monkeypatch, capsys):
     made = MadeUpRuns(monkeypatch, lambda had: "lost write" if had else "crash")
-    Path("night.toml").write_text(f'system = "{STORE}"\nworld = "simulated"\nseeds = 2\nknown = ["lost write"]\n')
+    Path("night.toml").write_text(f'system = "{STORE}"\nmode = "simulated"\nseeds = 2\nknown = ["lost write"]\n')
     assert command(["campaign", "night.toml", "--shrink"]) == 1
     assert all(each.test.requests for each in made.runs if each.outcome == "crash"), "only trials of shrinking crash"
     assert "crash" in capsys.readouterr().out

@@ -75,13 +75,11 @@ def test_a_bug_is_found_only_by_most_of_its_searches(searches, outcome):
     assert overall(scores(*searches)) == outcome
 
 
-def test_the_report_separates_planners_tuned_bugs_and_bugs_without_a_plan():
+def test_the_report_separates_tuned_bugs_and_bugs_without_a_plan():
     rare = replace(BUG, name="rare", tuned=True, unreproduced="It is too rare.")
-    results = {("lost", 7): scores("B"), ("lost", 8): scores("..."), ("rare", 7): scores(""), ("rare", 8): scores("B")}
-    lines = list(report([BUG, rare], [7, 8], [1], results))
-    assert "| rare\\* | 8 | **1** (10 s) | found |" in lines
-    assert "- Planner 7: found 1 of 2 (1 of 1 untuned); unfinished: 1" in lines
-    assert "- Planner 8: found 1 of 2 (0 of 1 untuned); missed: 1" in lines
+    lines = list(report([BUG, rare], [1], {"lost": scores("..."), "rare": scores("B")}))
+    assert "| rare\\* | **1** (10 s) | found |" in lines
+    assert "Total: found 1 of 2 (0 of 1 untuned); missed: 1" in lines
     assert lines[-1] == "| rare | It is too rare. |"
 
 
@@ -149,12 +147,12 @@ def command(tmp_path, monkeypatch):
     return lambda options: CliRunner().invoke(known_bugs.main, [str(tmp_path), *options.split()])
 
 
-def test_planners_are_compared_on_the_same_seeds(command, tmp_path):
-    assert command("--planner 7 --planner 8 --seed 10 --seed 20 --runs 1").exit_code == 0
+def test_each_seed_and_variant_has_its_own_results(command, tmp_path):
+    assert command("--seed 10 --seed 20 --runs 1").exit_code == 0
     tests = [each.test for path in tmp_path.rglob("*.jsonl") for each in read_attempts(path)]
-    assert sorted((test.planner, test.seed) for test in tests) == [(7, 10), (7, 20), (8, 10), (8, 20)]
-    assert "missed: 1" in command("--report --planner 7 --seed 10 --runs 1").output
-    assert "not run" in command("--report --planner 7 --seed 10 --runs 1 --without walk").output
+    assert sorted(test.seed for test in tests) == [10, 20]
+    assert "missed: 1" in command("--report --seed 10 --runs 1").output
+    assert "not run" in command("--report --seed 10 --runs 1 --without walk").output
 
 
 def test_searches_may_not_share_seeds(command):
@@ -163,9 +161,17 @@ def test_searches_may_not_share_seeds(command):
 
 
 def test_a_plan_that_does_not_reproduce_its_bug_fails_the_command(command):
-    result = command("--reproduce")
+    result = command("--reproduce --seed 7 --runs 2")
     assert result.exit_code == 1
+    assert [line.partition(":")[0] for line in result.output.splitlines()] == ["lost, seed 7", "lost, seed 8", "lost"]
     assert "NOT REPRODUCED" in result.output
+
+
+def test_a_plan_is_tried_until_a_seed_reproduces_its_bug(command, monkeypatch):
+    monkeypatch.setattr(type(BUG), "is_shown_by", lambda _, result: result.test.seed == 8)
+    result = command("--reproduce --seed 7")
+    assert result.exit_code == 0
+    assert [line.partition(":")[0] for line in result.output.splitlines()] == ["lost, seed 7", "lost, seed 8"]
 
 
 def test_a_missing_server_is_an_error_and_not_a_miss(tmp_path):

@@ -55,7 +55,7 @@ def test_a_bug_has_a_valid_reproduction_or_a_reason(bug, tmp_path):
     if KNOWN.servers[bug.server].program == "weed":
         pytest.importorskip("botocore")
     if bug.reproduction:
-        assert {"seed", "planner"} <= bug.reproduction.keys()
+        assert "seed" not in bug.reproduction
         test = KNOWN.test_of(bug, tmp_path, **bug.reproduction_arguments())
         assert test.plan or test.faults == "none" or load_schedule(Path(test.faults))
 

@@ -76,8 +76,8 @@ def observe(case: Case, simulated: bool) -> tuple[str, str]:
                 if not simulated:
                     run(free_port(), Path(directory))
                 running.append(run)
-                with simulation() as world:
-                    world.advance(600 * 10**9)
+                with simulation() as runtime:
+                    runtime.advance(600 * 10**9)
                     finish("hangs", "ten simulated minutes have passed")
             except BaseException as error:
                 refused = isinstance(error, ContractError) and "which is not simulated" in str(error)

@@ -1,6 +1,6 @@
 """Runs of a simulated server whose faults and answers are made up, so that no tracer is needed.
 
-Only the world is replaced. The checkers, the search, the files and the output are the real ones.
+Only the runtime is replaced. The checkers, the search, the files and the output are the real ones.
 """
 
 from contextlib import AbstractContextManager
@@ -44,7 +44,7 @@ class MadeUpRuns:
         monkeypatch.setattr(RUN, "execute_test", self._play)
         monkeypatch.setattr(RunAnalysis, "_trace_programs", lambda _: step("story") or (None, None))
         monkeypatch.setattr(RunAnalysis, "_check_determinism", lambda _, **__: step("repeat"))
-        monkeypatch.setattr("splitbrain.reports.html.run_page.render", lambda *_, **__: step("page") or "a page")
+        monkeypatch.setattr("splitbrain.bench.pipeline.run_writer.render", lambda *_, **__: step("page") or "a page")
         monkeypatch.setattr("splitbrain.bench.runner.preparation.require_options", lambda *_, **__: None)
         monkeypatch.setattr("splitbrain.bench.campaign.orchestration.require_runnable", lambda *_: None)
         run_campaigns_in_process(monkeypatch)
@@ -66,13 +66,13 @@ class MadeUpRuns:
         crash = Crash(node="n1", sentence="n1 ended by itself, with code 1: a crash", time=9 * SECOND)
         liveness = Liveness(promised=outcome == "hang", met=False, sentence="not served")
         summary = RunnerSummary(4, None, 10 * SECOND, (), (), liveness, crashes=(crash,) * ("crash" in outcome))
-        world = RuntimeRecord(
+        runtime = RuntimeRecord(
             effects=tuple(map(_effect, faults)),
             trace=RuntimeLog(hash=outcome),
             moments=tuple(Trigger(moment="point", node="n1", type=site) for site in SITES),
             file_operations=SITES,
         )
-        played = FinishedRun(History.from_events(events), summary, faults, world, interrupted)
+        played = FinishedRun(History.from_events(events), summary, faults, runtime, interrupted)
         timing = Timing({fault.unit: fault.begins for fault in faults}, chosen=faults)
         return ExecutedRun(played, events, (), None, timing)
 

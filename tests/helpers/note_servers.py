@@ -1,4 +1,4 @@
-"""Servers that keep notes, and both worlds to run them in, driven alike."""
+"""Servers that keep notes, and both runtimes to run them in, driven alike."""
 
 from collections.abc import Callable
 from itertools import count
@@ -133,10 +133,10 @@ def example(**changes: object) -> Test:
 
 
 class Driver:
-    """Drives a world as a run does, one operation after the other."""
+    """Drives a runtime as a run does, one operation after the other."""
 
-    def __init__(self, world: Runtime) -> None:
-        self.world = world
+    def __init__(self, runtime: Runtime) -> None:
+        self.runtime = runtime
         self.reports: list[RuntimeEvent] = []
         self._operations = count()
         self._units = count()
@@ -148,12 +148,12 @@ class Driver:
 
     def begin(self, family: str, on: str, **more: object) -> Unit:
         """Inject a fault; returns what it hit."""
-        self.world.perform(Inject(self.fault(family, on, **more)))
+        self.runtime.perform(Inject(self.fault(family, on, **more)))
         return self.injected()
 
     def arm(self, family: str, trigger: Trigger) -> None:
         """Have a fault wait for its trigger."""
-        self.world.perform(Arm(self.fault(family, "trigger", at=trigger)))
+        self.runtime.perform(Arm(self.fault(family, "trigger", at=trigger)))
 
     def ask(self, f: str, server: str, given: object = None, thread: int = 0) -> int:
         """Have a client ask a server; returns the number of the operation."""
@@ -164,15 +164,15 @@ class Driver:
             f=f,
             key=server,
             input=given,  # type: ignore[arg-type]
-            time=self.world.now,
+            time=self.runtime.now,
             node=f"c{thread}",
         )
-        self.world.perform(Invoke(thread, op))
+        self.runtime.perform(Invoke(thread, op))
         return number
 
     def told(self, f: str, server: str, given: object = None) -> object:
         """Have a fresh client ask a server; returns what it is told, for which there is plenty of time."""
-        self.world.perform(Discard(1))
+        self.runtime.perform(Discard(1))
         number = self.ask(f, server, given, thread=1)
         answer = self.answered(number)
         assert isinstance(answer, Completed)
@@ -187,12 +187,12 @@ class Driver:
 
     def heal(self) -> None:
         """End all faults."""
-        self.world.perform(Heal())
+        self.runtime.perform(Heal())
         self.reports.remove(self.until(lambda report: isinstance(report, Healed)))
 
     def count(self, unit: Unit) -> int:
         """How often a unit had an effect."""
-        return next(effect.count for effect in self.world.effects if effect.unit == unit.fault.unit)
+        return next(effect.count for effect in self.runtime.effects if effect.unit == unit.fault.unit)
 
     def notes(self, server: str) -> tuple[int, str]:
         """A server's epoch, and what it has noted."""
@@ -205,20 +205,20 @@ class Driver:
 
     def until(self, wanted: Callable[[RuntimeEvent], bool]) -> RuntimeEvent:
         """Let time pass until there is a report that is wanted."""
-        limit = self.world.now + PATIENCE
+        limit = self.runtime.now + PATIENCE
         seen = 0
         while True:
             for report in self.reports[seen:]:
                 if wanted(report):
                     return report
             seen = len(self.reports)
-            assert self.world.now < limit, f"no such report, only {self.reports}"
-            self.reports += self.world.advance(limit)
+            assert self.runtime.now < limit, f"no such report, only {self.reports}"
+            self.reports += self.runtime.advance(limit)
 
     def silence(self, time: int = 50 * MILLISECOND) -> bool:
         """Let time pass, and say whether nothing was reported."""
-        end = self.world.now + time
+        end = self.runtime.now + time
         before = len(self.reports)
-        while self.world.now < end:
-            self.reports += self.world.advance(end)
+        while self.runtime.now < end:
+            self.reports += self.runtime.advance(end)
         return len(self.reports) == before

@@ -90,7 +90,7 @@ class Teller(ClientNode):
             ctx.complete(self.op, "ok", msg.word)
 
 
-class World:
+class Cluster:
     """A simulation of two scripted servers, s1 and s2, and the shorthands that tests need."""
 
     def __init__(self, seed: int = 1, *, network: NetworkProfile = STEADY, clients: int = 2, **options: Any) -> None:

@@ -82,7 +82,6 @@ def test_the_fault_model_can_forbid_redelivery(promise):
 
 
 @pytest.mark.parametrize("faults", ["swarm", "old-messages,partition"])
-@pytest.mark.parametrize("planner", [5, 6])
-def test_only_the_sixth_planner_schedules_redelivery(planner, faults):
-    plans = (plan_of(Test("paxos", seed=seed, faults=faults, planner=planner)) for seed in range(60))
-    assert any(each.family == "old-messages" and each.delay for plan in plans for each in plan.faults) == (planner == 6)
+def test_the_planner_schedules_redelivery(faults):
+    plans = (plan_of(Test("paxos", seed=seed, faults=faults)) for seed in range(60))
+    assert any(each.family == "old-messages" and each.delay for plan in plans for each in plan.faults)

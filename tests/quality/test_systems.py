@@ -73,6 +73,6 @@ def test_correct_systems_are_valid(name: str, workload: str, share: float) -> No
         ("berkeley", "time_together", 756),  # a correction from before a restart was applied after it
     ],
 )
-def test_released_seeds_of_past_failures_no_longer_fail(name: str, workload: str, seed: int) -> None:
-    result = run(name, workload=workload, seed=seed, planner=4)
+def test_the_seeds_of_fixed_bugs_pass(name: str, workload: str, seed: int) -> None:
+    result = run(name, workload=workload, seed=seed)
     assert result or is_inconclusive(result), result

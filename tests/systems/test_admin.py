@@ -29,5 +29,6 @@ def test_a_malformed_declaration_is_rejected(admin, message):
 
 
 @pytest.mark.parametrize("value", ["root", {"user": "root"}, lambda self, site: None])
-def test_an_adapter_may_use_the_name_for_something_else(value):
-    assert operations_of(type("Old", (Adapter,), {"admin": value})()) == {}
+def test_an_adapter_may_not_use_the_name_for_something_else(value):
+    with pytest.raises(UsageError, match=r"^admin"):
+        operations_of(type("Mine", (Adapter,), {"admin": value})())

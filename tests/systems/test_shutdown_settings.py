@@ -1,6 +1,5 @@
 """The stop signal and grace period of a server."""
 
-from dataclasses import replace
 from pathlib import Path
 from signal import SIGINT, SIGQUIT, SIGTERM
 
@@ -27,17 +26,16 @@ SITE = Site("db1", {"db1": "10.0.0.1"}, Path("db1"), {}, {}, dial, 1, groups={"d
 
 
 @pytest.mark.parametrize(
-    ("adapter", "current", "released"),
+    ("adapter", "signal", "seconds"),
     [
-        (Slow(), (SIGINT, 40), (SIGINT, 10)),
-        (Grouped(Group()), (SIGTERM, 20), (SIGTERM, 10)),
-        (Grouped(Group(database=Slow())), (SIGINT, 40), (SIGTERM, 10)),
-        (Grouped(Group(database=Slow(), stop_signal=SIGQUIT, grace=0)), (SIGQUIT, 0), (SIGQUIT, 0)),
+        (Slow(), SIGINT, 40),
+        (Grouped(Group()), SIGTERM, 20),
+        (Grouped(Group(database=Slow())), SIGINT, 40),
+        (Grouped(Group(database=Slow(), stop_signal=SIGQUIT, grace=0)), SIGQUIT, 0),
     ],
 )
-def test_a_group_inherits_from_the_adapter_that_starts_it(adapter, current, released):
-    for site, (signal, seconds) in ((SITE, current), (replace(SITE, inherits_shutdown=False), released)):
-        assert shutdown_of(adapter, site) == (signal, seconds * SECOND)
+def test_a_group_inherits_from_the_adapter_that_starts_it(adapter, signal, seconds):
+    assert shutdown_of(adapter, SITE) == (signal, seconds * SECOND)
 
 
 @pytest.mark.parametrize(("name", "value"), [("stop_signal", "INT"), ("stop_signal", 0), ("grace", 30)])

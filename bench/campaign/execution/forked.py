@@ -7,6 +7,8 @@ import time
 import traceback
 from typing import IO, NoReturn
 
+from splitbrain.support.background import fork
+
 from .worker import main
 
 
@@ -18,7 +20,7 @@ class ForkedWorker:
         jobs, to_worker = os.pipe()
         from_worker, results = os.pipe()
         sys.stdout.flush()  # Otherwise the child would print the buffered output again.
-        self.pid = os.fork()
+        self.pid = fork()
         if not self.pid:
             _serve(parent, (jobs, results, log.fileno()))
         os.close(jobs)

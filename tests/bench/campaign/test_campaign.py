@@ -23,7 +23,7 @@ HUNTS = Path(__file__).parents[3] / "benchmarks" / "databases" / "hunts"
 
 @pytest.fixture
 def campaign(cli: Command) -> Command:
-    return partial(cli, "campaign --processes 1")
+    return partial(cli, "campaign --jobs 1")
 
 
 def rows(name: str) -> list[dict[str, object]]:

@@ -163,9 +163,10 @@ def test_workers_start_only_if_they_save_time(monkeypatch, seconds_per_seed, see
 @pytest.mark.parametrize("series", [[], ["--until-failure"]])
 def test_a_failure_is_shown_before_it_is_shrunk(monkeypatch, capsys, series):
     shown = []
-    monkeypatch.setattr(
-        "splitbrain.bench.shrinking.stored_run.shrink_and_save",
-        lambda *_, **__: shown.append(capsys.readouterr().err) or (None, True),
-    )
+    for module in ("cli.run_output", "campaign.execution.job"):
+        monkeypatch.setattr(
+            f"splitbrain.bench.{module}.shrink_and_save",
+            lambda *_, **__: shown.append(capsys.readouterr().err) or (None, True),
+        )
     assert main.run(["run", *FAILING, *series, "--shrink"]) == 1
     assert " failed (" in shown[0].splitlines()[-1]

@@ -291,7 +291,7 @@ def test_valid_run_exits_0_despite_a_full_disk(cli: Command) -> None:
 @pytest.mark.parametrize(("room", "lost"), [(6000, "index.html"), (2500, "results.jsonl")])
 def test_a_campaign_reports_its_results_when_the_disk_is_full(room: int, lost: str) -> None:
     bug = ("--bug", "previous-ping", "--faults", "none")
-    arguments = ["campaign", "ping_pong", "--seeds", "4", "--processes", "1", *bug]
+    arguments = ["campaign", "ping_pong", "--seeds", "4", "--jobs", "1", *bug]
     with start(arguments, before=file_size_limit(room)) as process:
         out, err = process.communicate()
     assert process.returncode == 1, err

@@ -218,7 +218,7 @@ def test_results_of_format_1_are_explained(run_json: Ask) -> None:
 @pytest.mark.slow
 @pytest.mark.long
 def test_a_campaign_names_the_examples_of_each_failure_group(run_json: Ask) -> None:
-    found = run_json("campaign ping_pong --bug previous-ping --seeds 3 --processes 1")
+    found = run_json("campaign ping_pong --bug previous-ping --seeds 3 --jobs 1")
     (cause,) = found["causes"]
     assert (found["tests"], cause["count"]) == (3, 3)
     assert run_json(f"explain {cause['examples'][0]['run']}")["cause"] == cause["cause"]

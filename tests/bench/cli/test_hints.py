@@ -1,4 +1,4 @@
-"""Names from other tools get the right hint, and names from earlier releases keep working."""
+"""Names from other tools and from earlier releases get the right hint."""
 
 import json
 import shutil
@@ -47,6 +47,11 @@ SHORT = "ping_pong --faults none --operations 5 --seed 1 -j 1"
         ("run raft --time-limit 5", "--time?"),
         ("explore raft --time-limit 5", "--for?"),
         ("run raft --test-count 5", "--seeds?"),
+        ("run raft --world local", "--mode?"),
+        ("run raft --goal linearizable", "--fail-on?"),
+        ("run raft --configurations 7", "--max-states?"),
+        ("campaign raft --processes 2", "--jobs?"),
+        ("campaign raft --workers 2", "--jobs?"),
         ("run raft -w kv", "--workload?"),
         ("run raft -x", "--until-failure?"),
         ("campaign raft -x", "--max-failures 1?"),
@@ -117,31 +122,28 @@ def test_the_projects_campaign_length_does_not_apply_to_run(cli):
     assert json.loads(cli(f"run {SHORT} --json", expect=0).stdout)["kind"] == "run"
 
 
-def test_former_and_current_names_describe_the_same_test(tmp_path):
+def test_a_campaign_file_sets_the_mode_and_the_limits(tmp_path):
     def jobs(text):
         (tmp_path / "c.toml").write_text(f'system = "raft"\n{text}')
         return read(tmp_path / "c.toml").tests
 
     [job] = jobs('mode = "real"\nfail-on = "linearizable"\nmax-states = 7')
-    assert jobs('world = "local"\ngoal = "linearizable"\nconfigurations = 7') == (job,)
-    assert (job.test.mode, job.test.fail_on, job.budget[1]) == ("local", "linearizable", 7)
+    assert (job.test.mode, job.test.fail_on, job.budget[1]) == ("real", "linearizable", 7)
     assert "--mode real" in command(job.test)
-    assert len(jobs('world = ["local", "simulated"]\n[[tests]]\nmode = "real"')) == 1
+    assert len(jobs('mode = ["real", "simulated"]\n[[tests]]\nmode = "real"')) == 1
 
 
-def test_former_flags_work_but_are_not_in_the_help(cli):
-    cli(f"run {SHORT} --mode simulated --fail-on all --max-states 99", expect=0)
-    assert not [
-        flag for flag in ("--mode", "--fail-on", "--max-states") if flag in cli("run --help-all", expect=0).stdout
-    ]
+@pytest.mark.parametrize(("key", "hint"), [("world", "mode"), ("goal", "fail.on"), ("configurations", "max.states")])
+def test_a_former_key_of_a_campaign_file_gets_a_hint(key, hint):
+    Path("c.toml").write_text(f'system = "raft"\n{key} = 1')
+    with pytest.raises(UsageError, match=f"mean {hint}"):
+        read(Path("c.toml"))
 
 
 @pytest.mark.parametrize("function", [splitbrain.run, splitbrain.verify])
 def test_python_api_accepts_mode_and_fail_on(function):
     test = function("ping_pong", faults="none", operations=5, mode="simulated", fail_on="linearizable").test
     assert (test.mode, test.fail_on) == ("simulated", "linearizable")
-    with pytest.raises(splitbrain.UsageError, match="mode"):
-        function("ping_pong", mode="real", mode="simulated")
 
 
 def test_replay_names_a_downloaded_run_by_a_path_that_lasts(cli):

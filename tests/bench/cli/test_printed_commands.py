@@ -88,7 +88,7 @@ def test_exact_replay_is_not_promised_after_a_file_changes():
 @pytest.mark.sample
 def test_a_campaign_is_not_resumed_with_a_changed_import():
     Path("main.py").write_text("from store import system\n")
-    campaign = "splitbrain campaign main.py --bug forgets --faults kill --processes 1 --keep 0"
+    campaign = "splitbrain campaign main.py --bug forgets --faults kill --jobs 1 --keep 0"
     run_shell(f"{campaign} --seeds 1")
     run_shell(f"{campaign} --seeds 2 --resume")
     change("store.py")

@@ -7,7 +7,6 @@ import pytest
 
 from splitbrain import Fault, Request, Test, UsageError, run
 from splitbrain.bench.cli import main
-from splitbrain.bench.definition.test import run_id
 from splitbrain.bench.storage.run_directory import read_recorded
 from splitbrain.support.units import MILLISECOND, SECOND
 
@@ -54,12 +53,11 @@ def test_a_run_is_replayed_from_its_directory(
     assert "Same as recorded: the event logs are equal." in capsys.readouterr().out
 
 
-def test_tests_without_explicit_requests_keep_their_ids_and_files(tmp_path: Path) -> None:
+def test_a_test_without_explicit_requests_stores_none(tmp_path: Path) -> None:
     test = Test(system="raft", seed=3, operations=20)
-    assert run_id(test) == "81e5e734efbd"
     run(test, tmp_path / "mine")
     stored = msgspec.json.decode((tmp_path / "mine" / "test.json").read_bytes())
-    assert list(stored["test"])[-4:] == ["remote", "task_order", "planner", "open_ended"]
+    assert "requests" not in stored["test"]
 
 
 def test_request_values_are_normalized_like_history_values() -> None:

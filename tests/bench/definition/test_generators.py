@@ -1,4 +1,4 @@
-"""Generators, run dry: scripted clients without a world."""
+"""Generators, run dry: scripted clients without a runtime."""
 
 import heapq
 from collections import Counter

@@ -71,7 +71,7 @@ def test_hosts_are_part_of_the_name_of_a_run() -> None:
         ({"mode": "remote", "remote": Remote(hosts=("a",)), "network": "proxies"}, "requires --mode real"),
     ],
 )
-def test_hosts_and_the_remote_world_need_each_other(given: dict[str, object], reason: str) -> None:
+def test_hosts_and_remote_mode_need_each_other(given: dict[str, object], reason: str) -> None:
     with pytest.raises(UsageError, match=reason):
         run(Test(system="ping_pong", workload="ping", seed=1, **given))  # type: ignore[arg-type]
 

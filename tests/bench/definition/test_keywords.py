@@ -1,23 +1,24 @@
-"""Users write and see `mode` and `fail_on`. The former spellings and the stored keys still work."""
+"""Users write and see `mode` and `fail_on`. Stored files have the keys `world` and `goal`."""
 
 import dataclasses
 import inspect
 import pickle
 from pathlib import Path
+from typing import Any
 
 import msgspec
 import pytest
 
-from splitbrain import System, Test, UsageError
+from splitbrain import Test, UsageError
 from splitbrain.bench.cli import campaign_file
 from splitbrain.bench.definition.test import as_data
 from splitbrain.systems import raft
 
 
-def test_both_spellings_make_the_same_test() -> None:
+def test_copies_keep_the_mode_and_fail_on() -> None:
     test = Test("raft", mode="real", fail_on="linearizable")
-    assert test == Test("raft", mode="real", fail_on="linearizable") == pickle.loads(pickle.dumps(test))
-    assert (test.mode, test.fail_on, test.mode, test.fail_on) == ("real", "linearizable", "local", "linearizable")
+    assert test == pickle.loads(pickle.dumps(test))
+    assert (test.mode, test.fail_on) == ("real", "linearizable")
     assert msgspec.structs.replace(test, mode="simulated").mode == "simulated"
 
 
@@ -36,34 +37,31 @@ def test_the_repr_and_the_signature_use_the_current_spelling() -> None:
     assert {"mode", "fail_on"} <= inspect.signature(Test).parameters.keys()
 
 
-def test_passing_both_spellings_is_an_error() -> None:
-    with pytest.raises(UsageError, match="pass only mode"):
-        Test("raft", mode="real", mode="real")
+def test_the_planner_of_an_emitted_test_is_accepted() -> None:
+    assert Test("raft", planner=11) == Test("raft")
+    assert "planner" not in repr(Test("raft", planner=11))
+
+
+@pytest.mark.parametrize("planner", [1, 10, 12, "11", None])
+def test_another_planner_is_refused_with_advice(planner: Any) -> None:
+    with pytest.raises(UsageError, match=rf"^planner={planner!r} .*: remove the argument, .*--until-failure"):
+        Test("raft", planner=planner)
 
 
 def test_a_system_accepts_a_default_mode() -> None:
-    assert dataclasses.replace(raft.system, mode="real").world == "local"
+    assert dataclasses.replace(raft.system, mode="real").mode == "real"
     with pytest.raises(UsageError, match='"simulated" or "real"'):
         dataclasses.replace(raft.system, mode="fast")
 
 
-@pytest.mark.parametrize("original", [{"mode": "real"}, {"world": "local"}])
-@pytest.mark.parametrize("keyword", ["mode", "world"])
-@pytest.mark.parametrize("value", ["simulated", None])
-def test_either_spelling_replaces_a_systems_mode(original: dict[str, str], keyword: str, value: str | None) -> None:
-    real = dataclasses.replace(raft.system, **original)
-    renamed = dataclasses.replace(real, name="other")
-    assert (renamed.mode, renamed.world) == ("real", "local")
-    changed = dataclasses.replace(renamed, **{keyword: value})
-    assert (changed.mode, changed.world) == (value, value)
+@pytest.mark.parametrize("mode", ["simulated", None])
+def test_a_copy_of_a_system_keeps_or_replaces_its_mode(mode: str | None) -> None:
+    renamed = dataclasses.replace(dataclasses.replace(raft.system, mode="real"), name="other")
+    assert renamed.mode == "real"
+    assert dataclasses.replace(renamed, mode=mode).mode == mode
 
 
-def test_a_system_rejects_conflicting_modes() -> None:
-    with pytest.raises(UsageError, match="pass only mode"):
-        System("mine", "", raft.system.deploy, raft.system.fault_model, ("register",), mode="real", mode="simulated")
-
-
-@pytest.mark.parametrize("key", ["fail_on", "fail-on", "goal"])
+@pytest.mark.parametrize("key", ["fail_on", "fail-on"])
 def test_a_campaign_file_accepts_each_spelling(key: str, tmp_path: Path) -> None:
     path = tmp_path / "campaign.toml"
     path.write_text(f'system = "raft"\nmode = "real"\nfail-on = "all"\n[[tests]]\n{key} = "linearizable"')
@@ -73,8 +71,8 @@ def test_a_campaign_file_accepts_each_spelling(key: str, tmp_path: Path) -> None
 
 def test_a_campaign_file_rejects_two_spellings_in_one_table(tmp_path: Path) -> None:
     path = tmp_path / "campaign.toml"
-    path.write_text('system = "raft"\ngoal = "all"\nfail_on = "all"')
-    with pytest.raises(UsageError, match="goal and fail_on are the same option"):
+    path.write_text('system = "raft"\nfail-on = "all"\nfail_on = "all"')
+    with pytest.raises(UsageError, match="fail-on and fail_on are the same option"):
         campaign_file.read(path)
 
 

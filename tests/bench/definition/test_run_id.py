@@ -12,18 +12,16 @@ from splitbrain.bench.search.coverage_table import CoverageTable
 from splitbrain.bench.search.rotation import Variant
 from splitbrain.bench.search.search_strategy import SearchState
 from splitbrain.bench.search.strategies import STRATEGIES
-from splitbrain.nemesis.selection import PLANNER
 
 
 def decoded(test):
     return msgspec.json.decode(msgspec.json.encode(as_data(test)), type=Test)
 
 
-@pytest.mark.parametrize("planner", range(1, PLANNER + 1))
 @pytest.mark.parametrize("system", ["raft", "sharded", "etcd"])
-def test_a_test_with_random_faults_keeps_its_id(system, planner):
+def test_a_test_with_random_faults_keeps_its_id(system):
     for seed in range(12):
-        test = Test(system, seed=seed, planner=planner)
+        test = Test(system, seed=seed)
         test = replace(test, plan=plan_of(test))
         assert run_id(decoded(test)) == run_id(test)
 
@@ -31,7 +29,7 @@ def test_a_test_with_random_faults_keeps_its_id(system, planner):
 @pytest.mark.parametrize(("system", "strategy"), [("raft", "walk"), *(("etcd", name) for name in STRATEGIES)])
 def test_a_search_test_keeps_its_id(system, strategy):
     table = CoverageTable()
-    ledger = WorkLedger({strategy: 1}, (), table, table.position, owns_files=True, charges_replacements=True)
+    ledger = WorkLedger({strategy: 1}, (), table, table.position, owns_files=True)
     state = SearchState(Variant(strategy), 0, (), ledger, table)
     for seed in range(4):
         test = STRATEGIES[strategy].plan_run(Test(system, seed=seed, mode="simulated"), state).test

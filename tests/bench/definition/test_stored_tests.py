@@ -56,8 +56,9 @@ def test_the_constructor_fills_in_a_single_omitted_field(stored_test, field, def
     assert getattr(Test(**keywords), field) == default
 
 
-def test_a_campaign_from_before_planner_versions_keeps_the_first_planner(stored_test):
-    data = as_data(stored_test)
-    del data["planner"]
-    assert msgspec.convert({"test": data}, Job).test.planner == 1
-    assert Test(**data).planner == stored_test.planner
+@pytest.mark.parametrize("planner", [1, 11])
+def test_the_stored_keys_of_earlier_releases_decode(planner):
+    test = Test("raft", mode="real", fail_on="linearizable")
+    stored = msgspec.json.encode(as_data(test) | {"world": "local", "goal": "linearizable", "planner": planner})
+    assert msgspec.json.decode(stored, type=Test) == test
+    assert msgspec.json.decode(b'{"test": %s}' % stored, type=Job).test == test

@@ -20,9 +20,9 @@ pytestmark = pytest.mark.slow
 
 def traced(test):
     prepared, result = prepare(test, None), run(test)
-    world, _ = replay_with_steps(prepared, None, lambda: None)
+    runtime, _ = replay_with_steps(prepared, None, lambda: None)
     trace = trace_of_steps(
-        world.observed, CheckedRun(result.record, result.history, ()), servers_of(prepared.deployment)
+        runtime.observed, CheckedRun(result.record, result.history, ()), servers_of(prepared.deployment)
     )
     return trace, result.history.operations
 

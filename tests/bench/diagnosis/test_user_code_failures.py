@@ -86,10 +86,10 @@ def test_servers_that_use_localhost_get_an_explanation() -> None:
         run(Test(unmapped, seed=1))
 
 
-@pytest.mark.parametrize("world", ["simulated", pytest.param("real", marks=pytest.mark.slow)])
-def test_ports_of_localhost_lead_to_their_servers(world: str) -> None:
+@pytest.mark.parametrize("mode", ["simulated", pytest.param("real", marks=pytest.mark.slow)])
+def test_ports_of_localhost_lead_to_their_servers(mode: str) -> None:
     requests = [Request("read", "x", thread=thread, at="10ms") for thread in range(3)]
-    result = run(Test(mapped, seed=1, mode=world, clients=3, requests=requests, faults="none", time="200ms"))
+    result = run(Test(mapped, seed=1, mode=mode, clients=3, requests=requests, faults="none", time="200ms"))
     assert [each.outcome for each in result.history.operations] == ["ok"] * 3
 
 

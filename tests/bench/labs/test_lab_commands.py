@@ -172,7 +172,7 @@ LAB, SEEDS = "ping_pong", [5839201746]
 def negative(run):
     run.expect(-1, "ping", None, -1)
 """)
-    assert main.run(["lab", "grade", "all", "--secret", "secret.py", "--workers", "1"]) == 0
+    assert main.run(["lab", "grade", "all", "--secret", "secret.py", "--jobs", "1"]) == 0
     rows = [row[:3] for row in csv.reader(Path("grades/grades.csv").read_text().splitlines())]
     assert rows[1:] == [["'=bob", "20", "25"], ["ada", "25", "25"], ["empty", "0", "25"]]
     failed = json.loads(Path("grades/grades.json").read_text())["submissions"][0]["cases"][-1]
@@ -219,7 +219,7 @@ def test_a_warning_names_each_file_that_is_not_graded(capsys: pytest.CaptureFixt
     for file in ("ada/solution.py", "ada/old/solution.py", "ada/bob.py", "eve/solution.py"):
         Path("all", file).parent.mkdir(parents=True, exist_ok=True)
         Path("all", file).write_text("x =")
-    assert main.run(["lab", "grade", "all", "--secret", "secret.py", "--workers", "1"]) == 0
+    assert main.run(["lab", "grade", "all", "--secret", "secret.py", "--jobs", "1"]) == 0
     assert re.findall(r"warning: (.+) is not graded", capsys.readouterr().out) == [
         "bob.py in ada",
         "old/solution.py in ada",
@@ -238,7 +238,7 @@ def test_each_entry_gets_a_row(capsys: pytest.CaptureFixture[str]) -> None:
     shutil.make_archive("all/zip", "zip", ping_solution("pass", "all/nested/lab1/mine").parent)
     Path("all/zoe.zip").touch()
     Path("all/secret.py").write_text('LAB, SEEDS = "ping_pong", [5839201746]')
-    assert main.run(["lab", "grade", "all", "--secret", "all/secret.py", "--workers", "2"]) == 0
+    assert main.run(["lab", "grade", "all", "--secret", "all/secret.py", "--jobs", "2"]) == 0
     rows = {row["submission"]: row for row in csv.DictReader(Path("grades/grades.csv").read_text().splitlines())}
     assert [name for name, row in rows.items() if row["points"] == "20"] == [r"m\xfcller", "nested", "zip.zip"]
     broken = dict.fromkeys((r"\x1b[31mred", ".hidden", "_late", r"j\xf6rg"), "SyntaxError")
@@ -255,7 +255,7 @@ def test_each_entry_gets_a_row(capsys: pytest.CaptureFixture[str]) -> None:
 def test_one_submission_gets_feedback_without_the_seed() -> None:
     ping_solution("assert src != 'c7', '<c7> & \\x1b'")
     Path("secret.py").write_text('LAB, SEEDS = "ping_pong", [5839201746]')
-    assert main.run(["lab", "grade", "mine", "--secret", "secret.py", "--workers", "1"]) == 0
+    assert main.run(["lab", "grade", "mine", "--secret", "secret.py", "--jobs", "1"]) == 0
     files = {file.name: file.read_text() for file in Path("grades/feedback/mine").iterdir()}
     assert "5839201746" in Path("grades/grades.json").read_text()
     assert not any("5839201746" in text or "secret" in text for text in files.values())
@@ -281,7 +281,7 @@ LAB, SEEDS = "ping_pong", [1]
 def pressed(run):
     raise KeyboardInterrupt
 """)
-    assert main.run(["lab", "grade", "all", "--secret", "secret.py", "--workers", "1"]) == 2
+    assert main.run(["lab", "grade", "all", "--secret", "secret.py", "--jobs", "1"]) == 2
     assert Path("grades/grades.csv").read_text() == "earlier"
     assert [row[0] for row in csv.reader(Path("grades/unfinished.csv").read_text().splitlines())][1:] == ["ada"]
 
@@ -290,7 +290,7 @@ def pressed(run):
 def test_the_verdicts_come_before_any_page(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
     ping_solution("1 / 0")
     monkeypatch.setattr(grading, "with_report", lambda _, mark, *__: sys.stdout.write("explaining\n") and mark)
-    assert main.run(["lab", "check", "mine", "--case", "1", "--case", "2", "--workers", "1"]) == 1
+    assert main.run(["lab", "check", "mine", "--case", "1", "--case", "2", "--jobs", "1"]) == 1
     assert capsys.readouterr().out.splitlines()[-3:] == ["0 of 4 points", "explaining", "explaining"]
 
 
@@ -321,7 +321,7 @@ def test_a_failure_with_the_first_seed_is_shown_before_other_seeds_run(
 def test_workers_that_share_the_seeds_report_the_first_that_fails(capsys: pytest.CaptureFixture[str]) -> None:
     ping_solution("assert msg.number % 16")
     outputs = []
-    for options in (["--workers", "1"], ["--workers", "3"]):
+    for options in (["--jobs", "1"], ["--jobs", "3"]):
         assert main.run(["lab", "check", "mine", "--case", "1", "--seeds", "30", *options]) == 1
         outputs.append(capsys.readouterr().out.splitlines()[:3])
     assert outputs[0] == outputs[1]
@@ -347,7 +347,7 @@ def test_a_trusted_solution_has_the_same_run_as_in_the_sandbox(lab: str, name: s
 
 def test_a_trusted_solution_prints_to_its_log_and_may_not_send_a_list(capsys: pytest.CaptureFixture[str]) -> None:
     ping_solution("print('hello', src)\nctx.send(src, Ping([1], 2))")
-    assert main.run(["lab", "check", "mine", "--case", "1", "--trusted", "--workers", "1"]) == 1
+    assert main.run(["lab", "check", "mine", "--case", "1", "--trusted", "--jobs", "1"]) == 1
     output = capsys.readouterr().out
     assert ("a field of Ping is a list" in output, "--seed 1 --trusted" in output, "hello" in output) == (1, 1, 0)
     assert "hello c0" in "".join(log.read_text() for log in Path("runs/latest").glob("nodes/*"))
@@ -389,7 +389,7 @@ def test_the_lab_of_the_manual_can_be_started_checked_and_graded(capsys: pytest.
     assert "pass its folder with --lab" in capsys.readouterr().err
     assert main.run(["lab", "check", "all/ada", "--lab", "tickets", "--trusted"]) == 0
     Path("secret.py").write_text('from cases import TICKETS\nLAB, SEEDS = "tickets", [7]')
-    assert main.run(["lab", "grade", "all", "--lab", "tickets", "--secret", "secret.py", "--workers", "2"]) == 0
+    assert main.run(["lab", "grade", "all", "--lab", "tickets", "--secret", "secret.py", "--jobs", "2"]) == 0
     ada, bob = json.loads(Path("grades/grades.json").read_text())["submissions"]
     assert (ada["points"], bob["points"]) == (10, 0)
     assert main.run(shlex.split(bob["cases"][0]["command"])[1:]) == 1
@@ -400,7 +400,7 @@ def test_the_lab_of_the_manual_can_be_started_checked_and_graded(capsys: pytest.
 def test_no_process_outlives_a_grading_that_is_killed() -> None:
     ping_solution("while True: pass", "all/ada")
     Path("secret.py").write_text('LAB, SEEDS = "ping_pong", [5839201746]')
-    command = [sys.executable, "-m", "splitbrain", "lab", "grade", "all", "--secret", "secret.py", "--workers", "2"]
+    command = [sys.executable, "-m", "splitbrain", "lab", "grade", "all", "--secret", "secret.py", "--jobs", "2"]
     with subprocess.Popen(command, stderr=subprocess.DEVNULL) as grading:
 
         def family() -> list[int]:

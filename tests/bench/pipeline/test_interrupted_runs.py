@@ -107,17 +107,17 @@ def test_a_signal_ends_a_run_as_ctrl_c_does(number: signal.Signals, background: 
     assert record.grade == "interrupted"
 
 
-@pytest.mark.parametrize("world", ["simulated", "real"])
+@pytest.mark.parametrize("mode", ["simulated", "real"])
 @pytest.mark.slow
 @pytest.mark.sample
 @pytest.mark.usefixtures("verbose")
-def test_a_duplicate_sigint_counts_as_one_ctrl_c(world: str) -> None:
+def test_a_duplicate_sigint_counts_as_one_ctrl_c(mode: str) -> None:
     """The terminal tells everybody, and whoever has started the run passes it on."""
 
     def before() -> None:
         signal.signal(signal.SIGINT, signal.SIG_DFL)
 
-    with start([*LONG, "--mode", world], before) as process:
+    with start([*LONG, "--mode", mode], before) as process:
         assert process.stderr is not None
         next(line for line in process.stderr if "running the workload" in line and " operations" in line)
         process.send_signal(signal.SIGINT)
@@ -178,7 +178,7 @@ def test_ctrl_c_after_the_verdict_does_not_change_it(
     def interrupted(*_: object, **__: object) -> str:
         raise KeyboardInterrupt
 
-    monkeypatch.setattr("splitbrain.reports.html.run_page.render", interrupted)
+    monkeypatch.setattr("splitbrain.bench.pipeline.run_writer.render", interrupted)
     assert main.run(FAILING) == 1
     assert "interrupted before all files were written" in capsys.readouterr().out
 
@@ -281,7 +281,7 @@ def test_an_interrupted_campaign_counts_the_rows_that_it_has_stored(
     place: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     press_ctrl_c_in(f"campaign.{place}", monkeypatch)
-    assert main.run(["campaign", "ping_pong", "--seeds", "100", "--processes", "1", "--json"]) == 2
+    assert main.run(["campaign", "ping_pong", "--seeds", "100", "--jobs", "1", "--json"]) == 2
     document = json.loads(capsys.readouterr().out)
     assert document["interrupted"]
     assert document["tests"] == len(Path(document["results"]).read_text().splitlines())

@@ -1,7 +1,7 @@
 """Faults go on during outages, outages follow each other, and the run grows with the system's failover time."""
 
 from collections import Counter
-from itertools import takewhile
+from itertools import islice, takewhile
 
 import pytest
 
@@ -29,9 +29,14 @@ def effects_of(*faults):
 
 
 def seed_with(**wanted):
-    """The first seed whose outline under the third planner has these values."""
-    outlines = ((seed, plan_of(Test(SLOW, seed=seed, planner=3)).outline) for seed in range(200))
+    """The first seed whose outline has these values."""
+    outlines = ((seed, plan_of(Test(SLOW, seed=seed)).outline) for seed in range(200))
     return next(seed for seed, each in outlines if all(getattr(each, name) == wanted[name] for name in wanted))
+
+
+def faults_without_scenarios(count):
+    plans = (plan_of(Test(SLOW, seed=seed)) for seed in range(10 * count))
+    return [*islice((plan.faults for plan in plans if not plan.outline.scenarios), count)]
 
 
 def test_faults_are_triggered_by_outage_events():
@@ -77,7 +82,7 @@ def test_invalid_outage_triggers_are_reported(fault, complaint):
 
 
 def test_each_plan_of_a_slow_system_has_outages_and_many_combine_faults():
-    plans = [plan_of(Test(SLOW, seed=seed, planner=3)).faults for seed in range(40)]
+    plans = faults_without_scenarios(40)
     for plan in plans:
         validate_schedule(plan, ("s1", "s2", "s3"), "plan")
     assert set(Counter(sum(each.outage for each in plan) for plan in plans)) == {1, 4, 5, 6, 7}
@@ -87,10 +92,8 @@ def test_each_plan_of_a_slow_system_has_outages_and_many_combine_faults():
 
 @pytest.mark.slow
 def test_some_schedules_of_a_slow_system_are_in_slow_motion():
-    def last_start(planner):
-        return max(each.begins for seed in range(40) for each in plan_of(Test(SLOW, seed=seed, planner=planner)).faults)
-
-    assert last_start(2) < 4 * SECOND < 6 * SECOND < last_start(3)
+    slow_motion = next(plan for seed in range(200) if (plan := plan_of(Test(SLOW, seed=seed))).outline.stretch > 2)
+    assert max(each.begins for each in slow_motion.faults) > 6 * SECOND
 
 
 def test_only_named_families_are_put_into_outages():
@@ -105,11 +108,12 @@ def test_a_given_time_gets_one_plain_outage():
 
 
 @pytest.mark.slow
-def test_a_database_gets_as_many_outages_as_from_the_second_planner():
-    for seed in range(20):
-        old, new = (plan_of(Test("etcd", seed=seed, planner=planner)).faults for planner in (2, 3))
-        assert [each.family for each in new if each.outage] == [each.family for each in old if each.outage]
-        assert [each for each in new if not (each.outage or each.in_outage)] == [e for e in old if not e.outage]
+def test_a_database_gets_at_most_one_fault_in_each_outage():
+    plans = [plan_of(Test("etcd", seed=seed)).faults for seed in range(20)]
+    assert any(each.in_outage for plan in plans for each in plan)
+    for plan in plans:
+        assert not any(each.outage and each.in_outage for each in plan)
+        assert sum(each.in_outage for each in plan) <= sum(each.outage for each in plan)
 
 
 def test_clocks_jump_as_far_as_the_tolerance_allows():
@@ -119,7 +123,7 @@ def test_clocks_jump_as_far_as_the_tolerance_allows():
 
 
 def test_clients_write_again_only_after_the_last_absence():
-    result = run(Test(SLOW, seed=seed_with(outages=4, writes_until=2), planner=3))
+    result = run(Test(SLOW, seed=seed_with(outages=4, writes_until=2)))
     record, operations = result.record, result.history.operations
     _, second, *_ = (each.unit for each in plan_of(result.test).faults if each.outage)
     since = next(each.stopped for each in record.effects if each.unit == second)

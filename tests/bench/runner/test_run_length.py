@@ -23,7 +23,7 @@ def test_an_explicit_time_is_used_up():
 
 def test_the_result_names_the_limit_that_ended_the_run():
     assert "limit of --operations 10" in run("exactly_once", faults="none", operations=10).record.sentence
-    (caveat,) = run("exactly_once", faults="none", operations=500, rate=1, planner=6).record.caveats
+    (caveat,) = run("exactly_once", faults="none", operations=500, rate=1, time="20s").record.caveats
     assert caveat.code == "fewer-operations"
 
 
@@ -54,12 +54,11 @@ def test_explicit_operations_are_reproduced_and_disable_quorum_churn(operations)
     assert kinds_of(test) == ("drawn", "hot")
 
 
-@pytest.mark.parametrize("recorded", [{"planner": 5}, {"schedule": [KILL]}])
-def test_emitted_tests_keep_the_default_cap(recorded):
-    assert Test("paxos", time="10m", **recorded).operations == 100
+def test_emitted_tests_keep_the_default_cap():
+    assert Test("paxos", time="10m", schedule=[KILL]).operations == 100
 
 
-@pytest.mark.parametrize("more", [{}, {"operations": 100}, {"planner": 5}, {"planner": 5, "operations": 1_000_000}])
+@pytest.mark.parametrize("more", [{}, {"operations": 100}, {"operations": 1_000_000}])
 def test_the_printed_command_and_repr_give_the_same_test(more):
     test = Test("paxos", time="10m", **more)
     assert eval(repr(test)) == test

@@ -1,4 +1,4 @@
-"""The runner, driven by a scripted world."""
+"""The runner, driven by a scripted runtime."""
 
 import heapq
 from collections.abc import Callable, Sequence
@@ -49,7 +49,7 @@ def silence(op: Invocation) -> None:
     return None
 
 
-class ScriptedWorld:
+class ScriptedRuntime:
     """Does what it is told and nothing else."""
 
     def __init__(self, answer: Answer = ok, fires: Sequence[tuple[int, RuntimeEvent]] = ()) -> None:
@@ -118,7 +118,7 @@ def example(**changes: object) -> Test:
 
 
 def drive(
-    world: ScriptedWorld,
+    runtime: ScriptedRuntime,
     test: Test | None = None,
     plan: Sequence[Fault] = (),
     workload: Workload | None = None,
@@ -128,21 +128,21 @@ def drive(
     test = test or example()
     runner = Runner(test, system, workload or constant_workload(), Plan(tuple(plan), Outline(test.time)), journal)
     while not runner.done:
-        for action in runner.next(world.now):
-            world.perform(action)
-        for report in world.advance(runner.wake):
-            runner.handle(report, world.now)
+        for action in runner.next(runtime.now):
+            runtime.perform(action)
+        for report in runtime.advance(runner.wake):
+            runner.handle(report, runtime.now)
     History.from_events(journal.events)
     return runner, journal.events
 
 
-def performed(world: ScriptedWorld, kind: type[Action]) -> list[tuple[int, Action]]:
-    return [(time, action) for time, action in world.actions if isinstance(action, kind)]
+def performed(runtime: ScriptedRuntime, kind: type[Action]) -> list[tuple[int, Action]]:
+    return [(time, action) for time, action in runtime.actions if isinstance(action, kind)]
 
 
 def test_a_fault_free_run_invokes_the_workload_then_heals_and_probes_every_thread() -> None:
-    world = ScriptedWorld()
-    runner, events = drive(world)
+    runtime = ScriptedRuntime()
+    runner, events = drive(runtime)
     assert runner.phase == "done"
     assert runner.summary.operations == 10 + 2
     assert runner.summary.liveness.met
@@ -154,7 +154,7 @@ def test_a_fault_free_run_invokes_the_workload_then_heals_and_probes_every_threa
 
 def test_a_chosen_request_without_a_time_comes_after_heal_and_must_succeed() -> None:
     chosen = example(time=SECOND, timeout=SECOND, requests=[Request("two", thread=1), Request("one", at=MILLISECOND)])
-    runner, events = drive(ScriptedWorld(lambda op: None if op.f == "two" else ok(op)), chosen)
+    runner, events = drive(ScriptedRuntime(lambda op: None if op.f == "two" else ok(op)), chosen)
     asked = [(event.f, event.node, event.time) for event in events if isinstance(event, Invocation)]
     assert asked == [("one", "c0", MILLISECOND), ("two", "c1", SECOND)]
     assert runner.summary.liveness.sentence == (
@@ -170,9 +170,9 @@ def test_a_chosen_request_without_a_time_comes_after_heal_and_must_succeed() -> 
         (Request("txn", input=(("r", 1, None), ("w", 1, 1))), 1),
     ],
 )
-def test_with_planner_6_each_client_retries_a_final_read_at_most_once(final: Request, tries: int) -> None:
-    world = ScriptedWorld(lambda op: (1, Completed(op.operation, "fail", None)) if op.f == "txn" else ok(op))
-    _, events = drive(world, example(planner=6), workload=constant_workload(final=(final,)))
+def test_without_promised_recovery_each_client_retries_a_final_read_at_most_once(final: Request, tries: int) -> None:
+    runtime = ScriptedRuntime(lambda op: (1, Completed(op.operation, "fail", None)) if op.f == "txn" else ok(op))
+    _, events = drive(runtime, example(beyond_tolerance=True), workload=constant_workload(final=(final,)))
     assert sum(isinstance(event, Invocation) and event.f == "txn" for event in events) == tries
 
 
@@ -186,8 +186,8 @@ def test_with_planner_6_each_client_retries_a_final_read_at_most_once(final: Req
     ],
 )
 def test_a_refused_final_read_is_retried_until_the_liveness_bound(final: Request, clients: int, seconds: int) -> None:
-    world = ScriptedWorld(lambda op: (1, Completed(op.operation, "fail", None)) if op.f == final.f else ok(op))
-    _, events = drive(world, workload=constant_workload(final=(final,)))
+    runtime = ScriptedRuntime(lambda op: (1, Completed(op.operation, "fail", None)) if op.f == final.f else ok(op))
+    _, events = drive(runtime, workload=constant_workload(final=(final,)))
     attempts = [event for event in events if isinstance(event, Invocation) and event.f == final.f]
     assert len({each.node for each in attempts}) == clients
     assert (attempts[-1].time - attempts[0].time) / SECOND == pytest.approx(seconds, abs=0.05)
@@ -209,44 +209,44 @@ def test_invocations_are_in_the_journal_before_they_are_performed() -> None:
 
 
 def test_without_a_response_an_operation_is_info_at_its_deadline_and_its_process_ends() -> None:
-    world = ScriptedWorld(silence)
-    runner, events = drive(world, example(timeout=SECOND, operations=4))
+    runtime = ScriptedRuntime(silence)
+    runner, events = drive(runtime, example(timeout=SECOND, operations=4))
     first = next(event for event in events if isinstance(event, Invocation))
     end = next(event for event in events if isinstance(event, Completion) and event.operation == first.operation)
     assert (end.outcome, end.time) == ("info", first.time + SECOND)
     used = [event.process for event in events if isinstance(event, Invocation)]
     assert len(used) == len(set(used))
     assert {process % 2 for process in used} == {0, 1}
-    assert len(performed(world, Discard)) == len(used)
+    assert len(performed(runtime, Discard)) == len(used)
     assert not runner.summary.liveness.met
 
 
 def test_a_late_response_is_dropped() -> None:
-    world = ScriptedWorld(lambda op: (2 * SECOND, Completed(op.operation, "ok", 7)))
-    _, events = drive(world, example(operations=3))
+    runtime = ScriptedRuntime(lambda op: (2 * SECOND, Completed(op.operation, "ok", 7)))
+    _, events = drive(runtime, example(operations=3))
     outcomes = {event.operation: event.outcome for event in events if isinstance(event, Completion)}
     assert [outcomes[operation] for operation in range(3)] == ["info"] * 3
 
 
 def test_a_client_is_discarded_before_its_thread_is_used_again() -> None:
-    world = ScriptedWorld(lambda op: (MILLISECOND, Completed(op.operation, "info")))
-    drive(world, example(clients=1, operations=5))
-    kinds = [type(action) for _, action in world.actions if not isinstance(action, Heal)]
+    runtime = ScriptedRuntime(lambda op: (MILLISECOND, Completed(op.operation, "info")))
+    drive(runtime, example(clients=1, operations=5))
+    kinds = [type(action) for _, action in runtime.actions if not isinstance(action, Heal)]
     assert kinds[:10] == [Invoke, Discard] * 5
 
 
 def test_a_refused_operation_leaves_its_process_alive() -> None:
     refuse_first = lambda op: (MILLISECOND, Completed(op.operation, "fail" if op.operation < 6 else "ok"))  # noqa: E731
-    _, events = drive(ScriptedWorld(refuse_first), example(operations=6))
+    _, events = drive(ScriptedRuntime(refuse_first), example(operations=6))
     assert {event.process for event in events if isinstance(event, Invocation)} == {0, 1}
 
 
 def test_timed_faults_are_injected_and_undone_on_time() -> None:
     fault = Fault(unit=3, family="kill", at=50 * MILLISECOND, lasts=20 * MILLISECOND)
-    world = ScriptedWorld()
-    runner, events = drive(world, plan=[fault])
-    assert [time for time, _ in performed(world, Inject)] == [50 * MILLISECOND]
-    assert performed(world, Undo) == [(70 * MILLISECOND, Undo(3))]
+    runtime = ScriptedRuntime()
+    runner, events = drive(runtime, plan=[fault])
+    assert [time for time, _ in performed(runtime, Inject)] == [50 * MILLISECOND]
+    assert performed(runtime, Undo) == [(70 * MILLISECOND, Undo(3))]
     marks = [(event.what, event.unit) for event in events if isinstance(event, NemesisEvent)]
     assert marks == [("start", 3), ("stop", 3), ("heal", None)]
     assert [unit.fault for unit in runner.summary.units] == [fault]
@@ -257,10 +257,10 @@ def test_in_real_time_only_faults_of_a_steady_interval_begin_before_clients_are_
     interval: int, injected: int
 ) -> None:
     model = replace(SYSTEM.fault_model, interval=interval)
-    world = ScriptedWorld(answer=silence)
+    runtime = ScriptedRuntime(answer=silence)
     fault = Fault(unit=0, family="kill", at=50 * MILLISECOND, lasts=20 * MILLISECOND)
-    drive(world, example(mode="real"), [fault], system=replace(SYSTEM, fault_model=model))
-    assert len(performed(world, Inject)) == injected
+    drive(runtime, example(mode="real"), [fault], system=replace(SYSTEM, fault_model=model))
+    assert len(performed(runtime, Inject)) == injected
 
 
 @pytest.mark.parametrize(("planned", "begins"), [(9, 12), (14, 14)])
@@ -270,53 +270,53 @@ def test_the_next_fault_makes_up_for_the_time_that_faults_waited(planned: int, b
     def answer(op: Invocation) -> tuple[int, Completed] | None:
         return None if SECOND <= op.time < 7 * SECOND else ok(op)
 
-    world = ScriptedWorld(answer)
+    runtime = ScriptedRuntime(answer)
     plan = [
         Fault(unit=0, family="pause", at=SECOND, lasts=25 * SECOND),
         Fault(unit=1, family="pause", at=planned * SECOND, lasts=SECOND),
     ]
-    drive(world, example(mode="real", operations=3000, time=30 * SECOND, timeout=SECOND // 2), plan)
-    assert [round(time / SECOND) for time, _ in performed(world, Inject)] == [1, begins]
+    drive(runtime, example(mode="real", operations=3000, time=30 * SECOND, timeout=SECOND // 2), plan)
+    assert [round(time / SECOND) for time, _ in performed(runtime, Inject)] == [1, begins]
 
 
 def test_a_trigger_is_armed_once_it_counts_and_undone_after_it_fired() -> None:
     fault = Fault(unit=0, family="kill", at=Trigger(moment="deliver", after=7 * MILLISECOND), lasts=20 * MILLISECOND)
-    world = ScriptedWorld(fires=[(33 * MILLISECOND, Injected(Unit(fault=fault, nodes=("s0",))))])
-    drive(world, plan=[fault])
-    assert performed(world, Arm) == [(7 * MILLISECOND, Arm(fault))]
-    assert performed(world, Undo) == [(53 * MILLISECOND, Undo(0))]
+    runtime = ScriptedRuntime(fires=[(33 * MILLISECOND, Injected(Unit(fault=fault, nodes=("s0",))))])
+    drive(runtime, plan=[fault])
+    assert performed(runtime, Arm) == [(7 * MILLISECOND, Arm(fault))]
+    assert performed(runtime, Undo) == [(53 * MILLISECOND, Undo(0))]
 
 
 def test_a_triggered_fault_ends_by_its_deadline() -> None:
     trigger = Trigger(moment="deliver")
     fault = Fault(unit=0, family="kill", at=trigger, lasts=20 * MILLISECOND, by=40 * MILLISECOND)
-    world = ScriptedWorld(fires=[(33 * MILLISECOND, Injected(Unit(fault=fault, nodes=("s0",))))])
-    runner, _ = drive(world, plan=[fault])
-    assert performed(world, Undo)[0] == (40 * MILLISECOND, Undo(0))
+    runtime = ScriptedRuntime(fires=[(33 * MILLISECOND, Injected(Unit(fault=fault, nodes=("s0",))))])
+    runner, _ = drive(runtime, plan=[fault])
+    assert performed(runtime, Undo)[0] == (40 * MILLISECOND, Undo(0))
     assert runner.summary.unreached_faults == set()
 
 
 def test_a_trigger_expires_at_its_deadline() -> None:
     fault = Fault(unit=0, family="kill", at=Trigger(moment="deliver"), lasts=SECOND, by=40 * MILLISECOND)
-    world = ScriptedWorld()
-    runner, _ = drive(world, plan=[fault])
-    assert performed(world, Undo) == [(40 * MILLISECOND, Undo(0))]
+    runtime = ScriptedRuntime()
+    runner, _ = drive(runtime, plan=[fault])
+    assert performed(runtime, Undo) == [(40 * MILLISECOND, Undo(0))]
     assert runner.summary.unreached_faults == {0}
 
 
 def test_faults_planned_after_the_end_of_the_workload_are_not_injected() -> None:
     late = Fault(unit=0, family="kill", at=19 * SECOND, lasts=SECOND)
     long = Fault(unit=1, family="kill", at=0, lasts=19 * SECOND)
-    world = ScriptedWorld()
-    runner, _ = drive(world, plan=[late, long])
-    assert [action.fault.unit for _, action in performed(world, Inject) if isinstance(action, Inject)] == [1]
-    assert performed(world, Undo) == []
+    runtime = ScriptedRuntime()
+    runner, _ = drive(runtime, plan=[late, long])
+    assert [action.fault.unit for _, action in performed(runtime, Inject) if isinstance(action, Inject)] == [1]
+    assert performed(runtime, Undo) == []
     assert runner.summary.ended_at < 2 * SECOND
 
 
 def test_heal_waits_for_open_operations_and_the_time_limit_holds() -> None:
-    world = ScriptedWorld(lambda op: (900 * MILLISECOND, Completed(op.operation, "ok", 7)))
-    _, events = drive(world, example(operations=1000, time=2 * SECOND))
+    runtime = ScriptedRuntime(lambda op: (900 * MILLISECOND, Completed(op.operation, "ok", 7)))
+    _, events = drive(runtime, example(operations=1000, time=2 * SECOND))
     heal = next(event.time for event in events if isinstance(event, NemesisEvent))
     before = [event for event in events if event.time < heal]
     assert max(event.time for event in before if isinstance(event, Invocation)) < 2 * SECOND
@@ -330,7 +330,7 @@ def test_a_probe_is_tried_again_until_it_is_ok() -> None:
         outcome = "ok" if op.operation < 10 or op.time > 3 * SECOND else "fail"
         return MILLISECOND, Completed(op.operation, outcome)  # type: ignore[arg-type]
 
-    runner, _ = drive(ScriptedWorld(served_two_seconds_after_heal))
+    runner, _ = drive(ScriptedRuntime(served_two_seconds_after_heal))
     assert runner.summary.liveness.met
 
 
@@ -343,7 +343,7 @@ def test_liveness_is_missed_if_one_client_is_not_served_within_the_bound(outcome
         error = "unknown command" if bad else None
         return MILLISECOND, Completed(op.operation, outcome if bad else "ok", error=error)  # type: ignore[arg-type]
 
-    runner, _ = drive(ScriptedWorld(never_for_c1))
+    runner, _ = drive(ScriptedRuntime(never_for_c1))
     liveness = runner.summary.liveness
     assert (liveness.promised, liveness.met) == (True, False)
     assert liveness.sentence == f"client c1: no one succeeded within 3 s{why}"
@@ -356,7 +356,7 @@ def test_the_commonest_error_of_the_missed_probes_is_quoted() -> None:
             return MILLISECOND, Completed(op.operation, "ok")
         return MILLISECOND, Completed(op.operation, "info", error="closed" if op.operation % 3 else f"{op.operation}")
 
-    runner, _ = drive(ScriptedWorld(never_for_c1))
+    runner, _ = drive(ScriptedRuntime(never_for_c1))
     assert runner.summary.liveness.sentence.endswith("within 3 s; most common client error: closed")
 
 
@@ -366,7 +366,7 @@ def test_a_last_try_without_a_response_does_not_hide_the_refusals_before_it() ->
             return ok(op)
         return (MILLISECOND, Completed(op.operation, "fail", error="no leader")) if op.time < 2 * SECOND else None
 
-    runner, _ = drive(ScriptedWorld(refused_then_silent))
+    runner, _ = drive(ScriptedRuntime(refused_then_silent))
     assert runner.summary.liveness.sentence.endswith("; most common client error: no leader")
 
 
@@ -377,7 +377,7 @@ def test_an_operation_type_that_never_succeeded_is_reported_once() -> None:
     def calls(test: Test, random: object) -> Calls:
         return replace(constant_workload().calls(test, random), probes=(lambda: Request("two"),))
 
-    runner, _ = drive(ScriptedWorld(only_one), workload=replace(constant_workload(), calls=calls))
+    runner, _ = drive(ScriptedRuntime(only_one), workload=replace(constant_workload(), calls=calls))
     assert runner.summary.liveness.sentence == (
         "client c0: no two succeeded within 3 s: unknown command (same for c1); "
         "no two ever succeeded (if that is unsupported, choose another --workload)"
@@ -388,14 +388,14 @@ def test_a_run_without_any_success_is_reported_once() -> None:
     def refused(op: Invocation) -> tuple[int, Completed]:
         return MILLISECOND, Completed(op.operation, "fail", error="unknown command")
 
-    runner, _ = drive(ScriptedWorld(refused))
+    runner, _ = drive(ScriptedRuntime(refused))
     assert runner.summary.liveness.sentence == (
         "client c0: no one succeeded within 3 s: unknown command (same for c1); no operation ever succeeded"
     )
 
 
 def test_liveness_is_not_checked_beyond_tolerance() -> None:
-    runner, _ = drive(ScriptedWorld(silence), example(beyond_tolerance=True, operations=2))
+    runner, _ = drive(ScriptedRuntime(silence), example(beyond_tolerance=True, operations=2))
     assert not runner.summary.liveness.promised
 
 
@@ -407,13 +407,13 @@ def test_liveness_is_not_checked_before_it_was_tried() -> None:
 
 
 def test_final_operations_come_last() -> None:
-    _, events = drive(ScriptedWorld(), workload=constant_workload(final=(Request("last", "x"), Request("last", "y"))))
+    _, events = drive(ScriptedRuntime(), workload=constant_workload(final=(Request("last", "x"), Request("last", "y"))))
     assert [event.f for event in events if isinstance(event, Invocation)][-3:] == ["one", "last", "last"]
 
 
 def test_a_broken_invariant_is_noted_with_its_time() -> None:
-    world = ScriptedWorld(fires=[(5, InvariantBroken("views", "two primaries", "s0"))])
-    runner, _ = drive(world)
+    runtime = ScriptedRuntime(fires=[(5, InvariantBroken("views", "two primaries", "s0"))])
+    runner, _ = drive(runtime)
     finding = runner.summary.findings[0]
     assert (finding.monitor, finding.sentence, finding.node, finding.time) == ("views", "two primaries", "s0", 5)
 
@@ -421,10 +421,10 @@ def test_a_broken_invariant_is_noted_with_its_time() -> None:
 def test_an_invalid_response_value_is_a_client_error() -> None:
     strange: Answer = lambda op: (1, Completed(op.operation, "ok", {"a": 1}))  # type: ignore[arg-type]  # noqa: E731
     with pytest.raises(ContractError, match=r"client c0 answered one of operation 0: a value is an object"):
-        drive(ScriptedWorld(strange))
+        drive(ScriptedRuntime(strange))
 
 
 def test_equal_tests_give_equal_journals() -> None:
     fault = Fault(unit=0, family="kill", at=50 * MILLISECOND, lasts=20 * MILLISECOND)
-    journals = [drive(ScriptedWorld(), example(seed=seed), plan=[fault])[1] for seed in (1, 1, 2)]
+    journals = [drive(ScriptedRuntime(), example(seed=seed), plan=[fault])[1] for seed in (1, 1, 2)]
     assert journals[0] == journals[1] != journals[2]

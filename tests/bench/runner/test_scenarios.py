@@ -70,12 +70,8 @@ def test_scenarios_are_valid_and_use_only_tolerated_faults(tolerance, failover):
         pytest.param({"system": "etcd", "mode": "simulated"}, marks=pytest.mark.slow),
     ],
 )
-def test_without_scenarios_the_fourth_planner_draws_the_plans_of_the_third(options):
-    for seed in range(5):
-        assert (
-            plan_of(Test(seed=seed, planner=4, **options)).faults
-            == plan_of(Test(seed=seed, planner=3, **options)).faults
-        )
+def test_other_tests_get_no_scenarios(options):
+    assert not any(plan_of(Test(seed=seed, **options)).outline.scenarios for seed in range(5))
 
 
 @pytest.mark.slow

@@ -1,4 +1,4 @@
-"""The contract of all worlds: each family of faults has an effect there, or is refused with exit code 254."""
+"""The contract of all modes: each family of faults has an effect there, or is refused with exit code 254."""
 
 import os
 import shlex
@@ -41,8 +41,8 @@ OF_MESSAGES = {"partition", "links.hold", *(family for family in FAMILIES if fam
 OF_PROCESSES = {"cpu.slow", "files.limit"}
 OF_NODES = {*EVERYWHERE, *OF_MESSAGES, *STORAGE, *CLOCKS, "admin"}
 OF_DATABASES = {*EVERYWHERE, *OF_PROCESSES, *CLOCKS, *FILE_ERRORS, "power", "corruption", "admin", "deploy"}
-NOT_OF_WORLDS = {"admin", "patient-clients"}
-"""The system and the runner carry these out, so a plan may have them in any world."""
+NOT_OF_MODES = {"admin", "patient-clients"}
+"""The system and the runner carry these out, so a plan may have them in any mode."""
 
 AMOUNTS = {
     "idle": {"delay": SECOND},
@@ -63,7 +63,7 @@ AMOUNTS = {
 
 @dataclass(frozen=True)
 class Case:
-    """A world with a system, and the families that have an effect there."""
+    """A mode with a system, and the families that have an effect there."""
 
     kind: str
     arguments: str
@@ -74,7 +74,7 @@ class Case:
 
 CASES = {
     "simulated": Case("simulated", "raft_membership", OF_NODES | {"old-messages"}),
-    "local": Case("local", "raft_membership --mode real", OF_NODES | OF_PROCESSES),
+    "real": Case("real", "raft_membership --mode real", OF_NODES | OF_PROCESSES),
     "databases": Case("databases", "contract_store:system", OF_DATABASES),
     **{
         f"databases-{name}": Case("databases", "contract_store:system", OF_DATABASES | FAULTS_BY_NETWORK[name], name)
@@ -227,7 +227,7 @@ def listens() -> bool:
         return end.connect_ex((host, int(port))) == 0
 
 
-def test_every_world_has_a_case() -> None:
+def test_every_mode_has_a_case() -> None:
     assert {case.kind for case in CASES.values()} == set(KINDS)
 
 
@@ -236,7 +236,7 @@ def test_every_world_has_a_case() -> None:
 def test_the_other_families_are_refused_by_name_and_in_a_plan(case: Case, capsys: pytest.CaptureFixture[str]) -> None:
     with_threads = {"stall"} if case.kind.startswith("traced") else set()  # search/test_suspension.py shows its effect
     for family in (family for family in FAMILIES if family not in case.able | with_threads):
-        plans = [] if family in NOT_OF_WORLDS else [[fault(family, 0, case.lasts)]]
+        plans = [] if family in NOT_OF_MODES else [[fault(family, 0, case.lasts)]]
         for faults in (family, *plans):
             assert run_case(case, faults) == BAD_INPUT, faults
             lines = capsys.readouterr().err.splitlines()
@@ -274,8 +274,8 @@ def test_the_swarm_beyond_tolerance_draws_only_what_a_database_can_have(name: st
     ("given", "kind"),
     [
         ({"system": "raft"}, "simulated"),
-        ({"system": "raft", "mode": "real"}, "local"),
-        ({"system": "raft", "remote": ["127.0.0.1"]}, "local"),
+        ({"system": "raft", "mode": "real"}, "real"),
+        ({"system": "raft", "remote": ["127.0.0.1"]}, "real"),
         ({"system": "etcd", "network": "loopback"}, "databases"),
         ({"system": "maelstrom"}, "maelstrom"),
         ({"system": "maelstrom", "mode": "simulated"}, "traced"),

@@ -1,4 +1,4 @@
-"""Heal brings back every server but those that a `crash` fault has stopped for good, in each world that starts them."""
+"""Heal brings back every server but those that a `crash` fault has stopped for good, in each mode that starts them."""
 
 import os
 import sys
@@ -18,7 +18,7 @@ SERVER = HERE.parents[1] / "helpers" / "single_server"
 ECHO = f"{sys.executable} {HERE / 'maelstrom' / 'maelstrom_nodes' / 'echo.py'}"
 ONE_SERVER: dict[str, dict[str, Any]] = {
     "simulated": {"system": "exactly_once", "workload": "kv"},
-    "local": {"system": "exactly_once", "workload": "kv", "mode": "real"},
+    "real": {"system": "exactly_once", "workload": "kv", "mode": "real"},
     "databases": {"system": "registers:system", "workload": "register", "mode": "real"},
     "maelstrom": {"system": "maelstrom", "workload": "echo", "mode": "real", "binaries": (("node", ECHO),)},
 }
@@ -40,10 +40,10 @@ def until_heal(family: Any, on: str) -> dict[str, Any]:
 
 @pytest.mark.parametrize("family", ["kill", "crash"])
 @pytest.mark.parametrize(
-    "world", ["simulated", *(pytest.param(name, marks=[linux, pytest.mark.slow]) for name in [*ONE_SERVER][1:])]
+    "mode", ["simulated", *(pytest.param(name, marks=[linux, pytest.mark.slow]) for name in [*ONE_SERVER][1:])]
 )
-def test_a_killed_server_responds_after_heal_and_a_crashed_one_does_not(world: str, family: str) -> None:
-    result = run(Test(**ONE_SERVER[world], **SHORT, **until_heal(family, "one"), servers=1, beyond_tolerance=True))
+def test_a_killed_server_responds_after_heal_and_a_crashed_one_does_not(mode: str, family: str) -> None:
+    result = run(Test(**ONE_SERVER[mode], **SHORT, **until_heal(family, "one"), servers=1, beyond_tolerance=True))
     healed = result.record.healed_at
     assert healed is not None
     outcomes = {each.outcome for each in result.history.operations if each.invoked >= healed}

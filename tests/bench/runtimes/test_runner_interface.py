@@ -1,4 +1,4 @@
-"""What the runner relies on, in the simulated world and in the local one, over networks of several kinds."""
+"""What the runner relies on, in every mode, over networks of several kinds."""
 
 from collections.abc import Iterator
 
@@ -18,15 +18,15 @@ from splitbrain.systems.mode_names import MODES
 pytestmark = pytest.mark.real_time
 
 MOMENTS: tuple[TriggerEvent, ...] = ("before_send", "after_send", "deliver", "sync_start", "sync_done")
-WORLDS = [
-    pytest.param(name, marks=() if name in ("simulated", "local") else pytest.mark.slow)
+RUNTIMES = [
+    pytest.param(name, marks=() if name in ("simulated", "real") else pytest.mark.slow)
     for name in (*MODES, "namespaces", "proxies")
 ]
 
 
-@pytest.fixture(scope="module", params=WORLDS)
+@pytest.fixture(scope="module", params=RUNTIMES)
 def shared(request: pytest.FixtureRequest) -> Iterator[Driver]:
-    """One world for all tests, since it takes a while to start processes."""
+    """One runtime for all tests, since it takes a while to start processes."""
     changes: dict[str, object] = {"mode": request.param}
     if request.param in NETWORKS:
         changes = {"mode": "real", "network": request.param}
@@ -37,8 +37,8 @@ def shared(request: pytest.FixtureRequest) -> Iterator[Driver]:
             pytest.skip(f"no hosts to reach over SSH: {reason}")
         changes["remote"] = sshd.remote_for(request.getfixturevalue("hosts"))
     test = example(**changes)
-    with kind_of(system, test).open(RuntimeConfig(test, system, deploy(2, None))) as world:
-        yield Driver(world)
+    with kind_of(system, test).open(RuntimeConfig(test, system, deploy(2, None))) as runtime:
+        yield Driver(runtime)
 
 
 @pytest.fixture(scope="module")
@@ -57,16 +57,16 @@ def drops_packets(request: pytest.FixtureRequest) -> bool:
 def driver(shared: Driver) -> Iterator[Driver]:
     yield shared
     shared.heal()
-    shared.world.perform(Discard(0))
+    shared.runtime.perform(Discard(0))
 
 
 @pytest.mark.slow
 def test_operations_are_answered_and_timers_fire(driver: Driver) -> None:
     assert driver.notes("s1")[0] >= 0
     assert driver.told("pass", "s1", "s2") == "passed by s1"
-    before = driver.world.now
+    before = driver.runtime.now
     assert driver.told("late", "s1", 30 * MILLISECOND) == "late"
-    assert driver.world.now - before >= 30 * MILLISECOND
+    assert driver.runtime.now - before >= 30 * MILLISECOND
 
 
 @pytest.mark.slow
@@ -102,7 +102,7 @@ def test_a_paused_server_responds_after_resuming(driver: Driver) -> None:
     unit = driver.begin("pause", "s1")
     number = driver.ask("look", "s1")
     assert driver.silence()
-    driver.world.perform(Undo(unit.fault.unit))
+    driver.runtime.perform(Undo(unit.fault.unit))
     driver.answered(number)
     assert driver.count(unit) == 1
 
@@ -162,7 +162,7 @@ def test_a_trigger_counts_events_at_all_nodes(driver: Driver) -> None:
 
 def test_late_responses_to_a_discarded_client_are_dropped(driver: Driver) -> None:
     driver.ask("late", "s1", 20 * MILLISECOND)
-    driver.world.perform(Discard(0))
+    driver.runtime.perform(Discard(0))
     assert driver.silence()
 
 

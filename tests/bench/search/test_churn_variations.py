@@ -79,11 +79,10 @@ def test_unknown_message_faults_are_rejected(given):
         Scene(message_faults=given)
 
 
-@pytest.mark.parametrize(("planner", "expected"), [(6, set()), (7, VARIATIONS)])
-def test_variations_depend_on_the_planner(planner, expected):
-    walks = [with_churn_plan(Test("paxos", seed=seed, planner=planner), 70).plan.walk for seed in range(10)]
+def test_a_search_uses_every_variation():
+    walks = [with_churn_plan(Test("paxos", seed=seed), 70).plan.walk for seed in range(10)]
     used = {name for walk in walks for scene in walk for name in node_only_fields(scene)}
-    assert used & VARIATIONS == expected
+    assert used >= VARIATIONS
 
 
 @pytest.mark.slow
@@ -111,7 +110,7 @@ def test_later_runs_also_use_the_kv_workload(faults, tmp_path):
 
 @pytest.mark.parametrize(
     ("system", "fields"),
-    [("paxos", {"planner": 6}), ("paxos", {"mode": "real"}), ("exactly_once", {"workload": "register"})],
+    [("paxos", {"mode": "real"}), ("exactly_once", {"workload": "register"})],
 )
 def test_other_searches_keep_their_workload(system, fields, tmp_path):
     assert {each.test.workload for each in planned_jobs(Job(test=Test(system, **fields)), tmp_path)} == {"register"}

@@ -19,11 +19,6 @@ ALL = "crash-point injection, thread suspension, hot-key runs, combined walks an
         ("paxos", {"time": "1s"}, ["--time disables quorum churn, dense walks and combined walks"]),
         ("paxos", {"operations": 100}, ["--operations disables quorum churn, dense walks and combined walks"]),
         (STORE, {"time": "1s", "upgrade": "/bin/sh:/bin/sh"}, ["--upgrade disables combined walks and narrow walks"]),
-        (
-            STORE,
-            {"planner": 9, "upgrade": "/bin/sh:/bin/sh"},
-            ["--upgrade disables crash-point injection, quorum churn and thread suspension"],
-        ),
         (STORE, {"servers": 2, "rate": 5}, ["--rate disables hot-key runs", "--servers disables narrow walks"]),
         (STORE, {"faults": "none"}, [f"--faults disables {ALL}"]),
         (STORE, {"beyond_tolerance": True}, [f"--beyond-tolerance disables {ALL}"]),

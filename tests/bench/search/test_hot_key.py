@@ -44,7 +44,7 @@ def test_a_correct_system_passes(system):
     assert {run(with_hot_key(test)).grade for test in seeds(system, 3)} == {"valid"}
 
 
-@pytest.mark.parametrize("options", [{"faults": "kill,partition"}, {"rate": 5}, {"clients": 1}, {"planner": 9}])
+@pytest.mark.parametrize("options", [{"faults": "kill,partition"}, {"rate": 5}, {"clients": 1}])
 def test_the_options_of_a_test_are_respected(options):
     assert "hot" not in kinds_of(Test("paxos", **options))
 

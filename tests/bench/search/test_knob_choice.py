@@ -33,9 +33,8 @@ def test_both_ends_are_drawn() -> None:
     assert {draw_knobs(knobs, seed).get("size") for seed in range(200)} == {None, 0, 2}
 
 
-def test_options_and_earlier_planners_fix_knobs() -> None:
+def test_options_fix_knobs() -> None:
     assert [*open_knobs(Test("raft", options={"compact_after": 6}))] == ["batch_size"]
-    assert not open_knobs(Test("raft", planner=8))
 
 
 def test_a_default_outside_the_range_is_kept_but_never_drawn() -> None:

@@ -47,16 +47,17 @@ def test_a_churn_step_ends_on_a_message_from_a_handler(ending, counted):
 
 @pytest.mark.slow
 def test_a_search_starts_with_plain_seeds_and_then_adds_churn_of_several_sizes():
-    test = Test("paxos", seed=1, planner=8)
+    test = Test("paxos", seed=1)
     tests = planned_tests(test, 50)
-    assert tests[:20] == [test] * 20
+    assert tests[:7] == [test] * 7
+    assert not any(each.plan and each.plan.walk for each in tests[:20])
     later = tests[20:]
-    assert {each.servers for each in later if each.plan} == {3, 4, 5}
-    assert {each for each in later if not each.plan} == {test}
+    assert {each.servers for each in later if each.plan and each.plan.walk} == {3, 4, 5}
+    assert test in later
     assert {each.servers for each in planned_tests(test, 30, fixed=["servers"])} == {test.servers}
 
 
-@pytest.mark.parametrize("options", [{"planner": 5}, {"faults": "kill"}, {"operations": 30}, {"servers": 2}])
+@pytest.mark.parametrize("options", [{"faults": "kill"}, {"operations": 30}, {"servers": 2}])
 def test_options_incompatible_with_churn_disable_it(options):
     assert kinds_of(Test("paxos", **options)) == (
         ("drawn", "hot") if {"operations", "servers"} & {*options} else ("drawn",)

@@ -154,14 +154,6 @@ def test_random_faults_that_replace_thread_suspension_count_as_their_run(tmp_pat
     assert (kinds["stall"], kinds["drawn"]) == (1, 0)
 
 
-def test_planner_9_keeps_its_schedule(tmp_path):
-    former = Job(test=replace(CLUSTER.test, planner=9))
-    jobs = search(tmp_path, job=former)
-    assert [job.effort.kind for job in jobs[:4]] == ["aimed", "drawn", "walk", "stall"]
-    assert shares(jobs) == pytest.approx([2 / 11, 2 / 11, 4 / 11, 3 / 11, 0, 0, 0], abs=0.04)
-    assert [test.operations for test in of_kind(jobs, "drawn")[:4]] == [400, 800, 1200, former.test.operations]
-
-
 def test_crash_point_runs_without_new_sites_get_a_smaller_share(tmp_path):
     jobs = search(tmp_path, Workers(sites=lambda _: RunCoverage(tried=("common",), has_sites=True)), 80)
     crash_points, *_, combined, narrow = shares(jobs)
@@ -231,8 +223,6 @@ def test_later_churn_has_triggers_and_a_longer_timeout_unless_that_is_fixed():
 
     assert walks(UPGRADED) == [("packets", 1), ("response", 5)]
     assert walks(replace(UPGRADED, fixed=("timeout",))) == [("packets", 1), ("response", 1)]
-    earlier = search(None, seeds=20, job=Job(test=replace(CLUSTER.test, planner=5)))
-    assert {test.plan.walk[0].ends_at for test in of_kind(earlier, "walk")} == {"packets"}
 
 
 def test_a_row_gives_the_test_that_was_run(tmp_path):
@@ -302,7 +292,6 @@ def test_a_table_that_cannot_be_read_says_what_to_do(tmp_path, text):
         Test(STORE, network="loopback"),
         Test(STORE, mode="simulated", faults="pause"),
         Test(STORE, mode="simulated", faults="none"),
-        Test(STORE, mode="simulated", planner=3),
     ],
 )
 def test_unsuitable_tests_get_no_crash_point_injection(test):

@@ -39,10 +39,6 @@ def test_a_response_during_the_sync_is_found(design):
     assert any(run(test, trials=False).grade == "invalid" for test in tests)
 
 
-def test_an_immediate_power_failure_leaves_no_time_for_a_timeout():
-    assert run(crash_point_test("acknowledges-timeout", seed=1, planner=7)).grade == "valid"
-
-
 @pytest.mark.parametrize("design", ["waits", "times-out", "watchdog"])
 def test_a_correct_server_passes(design):
     result = run(crash_point_test(design, tries=4, system="with_watchdog", seed=1))

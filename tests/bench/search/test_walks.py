@@ -98,7 +98,6 @@ def test_a_present_server_that_sends_to_several_peers_at_once_seems_to_lead(send
         ("majority_store:system", {}, {*FAULTS} - {"lost response"}),
         ("majority_store:system", {"faults": "partition"}, NETWORK),
         ("majority_store:system", {"faults": "kill,files"}, {"kill", "disk error"}),
-        ("majority_store:system", {"planner": 10}, {*NETWORK, "pause", "kill", "power failure"}),
         ("logging_store:default", {}, {"pause", "kill", "power failure", "disk error", "clock jump"}),
         ("logging_store:explicit", {}, {"pause", "kill"}),
     ],

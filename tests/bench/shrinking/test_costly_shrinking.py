@@ -52,6 +52,7 @@ def stale_read_run() -> RunResult:
 
 @pytest.mark.slow
 @pytest.mark.long
+@pytest.mark.forks
 def test_any_number_of_processes_finds_the_same_small_test(
     stale_read_run: RunResult, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -68,6 +69,7 @@ def test_any_number_of_processes_finds_the_same_small_test(
 
 
 @pytest.mark.slow
+@pytest.mark.forks
 def test_ctrl_c_keeps_the_smallest_run_so_far_and_leaves_no_process(stale_read_run: RunResult) -> None:
     told: list[RunResult] = []
 
@@ -91,6 +93,8 @@ def test_ctrl_c_keeps_the_run_while_its_faults_are_renumbered(
     assert renumbered(stale_read_run, Investigation()) == replace(stale_read_run, interrupted=True)
 
 
+@pytest.mark.slow
+@pytest.mark.forks
 def test_shrink_attempts_run_in_parallel(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Opening a named pipe waits for the other side, so neither trial can end alone."""
     os.mkfifo(pipe := tmp_path / "pipe")
@@ -105,6 +109,8 @@ def test_shrink_attempts_run_in_parallel(tmp_path: Path, monkeypatch: pytest.Mon
     assert [pool.result(first, [second]), pool.result(second, [])] == [0, 1]
 
 
+@pytest.mark.slow
+@pytest.mark.forks
 def test_an_error_in_a_shrink_attempt_is_raised_in_the_search(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(workers, "run", lambda test, **options: 1 / 0)
     pool = workers.Workers(2)

@@ -66,7 +66,7 @@ def test_a_stale_read_does_not_replace_a_lost_write():
 @pytest.mark.slow
 @pytest.mark.long
 def test_a_write_that_only_a_final_write_proves_lost_shrinks(cli, in_tmp_path):
-    search = ("--fail-on", "linearizable", "--until-failure", "--seed", 9100000, "-j1", "--planner", 8)
+    search = ("--fail-on", "linearizable", "--until-failure", "--seed", 9100000, "-j1")
     output = cli(
         "run", "primary_backup", "--bug", "no-view-ack", *search, "--shrink", "--shrink-time", "10m", expect=1
     ).output

@@ -133,7 +133,6 @@ def test_a_fault_beyond_the_model_excuses_no_bug_signal(reaction, grade, declare
     assert run(declare("external", "timer", reaction), faults=faults, beyond_tolerance=True, seed=1).grade == grade
 
 
-@pytest.mark.parametrize(("planner", "grade"), [(8, "invalid"), (9, "valid")])
-def test_skipped_time_reaches_the_clients(planner, grade, declare):
+def test_skipped_time_reaches_the_clients(declare):
     system = declare("external", "timer", "none", "client=SigningClient")
-    assert run(system, faults=[SKIP], seed=1, planner=planner).grade == grade
+    assert run(system, faults=[SKIP], seed=1).grade == "valid"

@@ -61,10 +61,6 @@ def test_one_unwritable_key_among_many_violates_liveness(store, workload):
         assert (record.grade, record.liveness.reason) == ("invalid", "write")
 
 
-def test_stored_runs_keep_their_probes():
-    assert {record.grade for record in records(ReadOnlyKeyForOneClient, planner=7)} == {"valid"}
-
-
 @pytest.mark.slow
 def test_each_key_gets_the_whole_liveness_deadline():
     for record in records(SlowShards, keys=20):

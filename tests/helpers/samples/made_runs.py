@@ -70,7 +70,7 @@ class RunBuilder:
             disconnects=self.disconnects,
             file_calls=self.calls,
         )
-        world = RuntimeRecord(effects=made.effects, servers=self.servers, trace=trace)
+        runtime = RuntimeRecord(effects=made.effects, servers=self.servers, trace=trace)
         summary = RunnerSummary(
             len(history),
             None,
@@ -81,7 +81,7 @@ class RunBuilder:
             changes=changes,
             exchanges=tuple(self.exchanges),
         )
-        played = FinishedRun(history, summary, [each.fault for each in self.units], world)
+        played = FinishedRun(history, summary, [each.fault for each in self.units], runtime)
         return FailedRun(finished=played, record=made, verdicts=verdicts, minimal=minimal, required_fault_count=blamed)
 
     def rows(self, *kinds: str, **options: Any) -> list[str]:

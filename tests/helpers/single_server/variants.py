@@ -1,4 +1,4 @@
-"""The system of `registers.py`, started in ways that the simulated world must handle."""
+"""The system of `registers.py`, started in ways that simulated mode must handle."""
 
 import os
 import shlex

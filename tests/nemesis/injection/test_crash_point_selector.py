@@ -8,7 +8,7 @@ import pytest
 
 from splitbrain import Aim, FaultModel, Tolerance
 from splitbrain.nemesis.injection.crash_point_selector import CrashPointSelector
-from splitbrain.nemesis.search_tuning import DOWNTIME_NS, INSTANT_NS, SYNC_STALL_RANGE_NS
+from splitbrain.nemesis.search_tuning import INSTANT_NS, SYNC_STALL_RANGE_NS
 from splitbrain.support.units import SECOND
 
 SITES = [f"create {name} > remove log" for name in "abcdefgh"]
@@ -59,9 +59,9 @@ def test_only_the_server_that_recovers_is_stopped_again():
     assert {each.node for each in hits(aimer, 0)} == {"n2"}
 
 
-def power_selector(seed, **options):
+def power_selector(seed):
     model = FaultModel(groups={"servers": Tolerance(power=1)}, liveness=None, note="")
-    selector = CrashPointSelector(Aim((), None, "power", 100, only=("sync log",)), model, count(), seed, **options)
+    selector = CrashPointSelector(Aim((), None, "power", 100, only=("sync log",)), model, count(), seed)
     selector.register_servers({"n1": SimpleNamespace(up=True, start_attempts=0)}, {"n1": "servers"})
     return selector
 
@@ -84,8 +84,3 @@ def test_no_other_fault_is_chosen_during_a_stall():
     selector = power_selector(0)
     fault = selector.choose("n1", "sync log", 0)
     assert selector.choose("n1", "sync log", fault.disk_stall - 1) is None
-
-
-def test_earlier_releases_cut_the_power_immediately():
-    fault = power_selector(0, stalls_syncs=False).choose("n1", "sync log", 0)
-    assert (fault.disk_stall, fault.lasts) == (INSTANT_NS, DOWNTIME_NS)

@@ -31,16 +31,15 @@ def test_a_store_gets_resets_and_both_kinds_of_partition(options: dict[str, Any]
 
 def test_a_store_without_failover_keeps_all_its_fault_families(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.syspath_prepend(TEMPLATES / "store")
-    earlier = generated_faults(system="kvstore:system", planner=6)
-    assert generated_faults(system="kvstore:system") >= earlier >= {("links.hold", False), ("clients.timeout", False)}
+    assert generated_faults(system="kvstore:system") >= {("links.hold", False), ("clients.timeout", False)}
 
 
 def test_named_faults_get_no_resets() -> None:
     assert generated_faults(faults="partition") == {("partition", True), ("partition", False)}
 
 
-@pytest.mark.parametrize("options", [{"planner": 6}, {"system": "raft"}, {"mode": "real", "network": "nftables"}])
-def test_earlier_planners_and_other_networks_get_neither(options: dict[str, Any]) -> None:
+@pytest.mark.parametrize("options", [{"system": "raft"}, {"mode": "real", "network": "nftables"}])
+def test_other_networks_get_neither(options: dict[str, Any]) -> None:
     assert generated_faults(**options).isdisjoint({("partition", True), ("packets.reset", False)})
 
 

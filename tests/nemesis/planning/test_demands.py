@@ -122,7 +122,6 @@ def test_a_store_that_never_fails_over_fails_only_if_it_promised_to(tmp_path):
     assert violation.sentence.startswith("the system did not stay available during an outage that it must tolerate")
     assert (away.targets[0], (away.unit,)) in [(each.node, each.faults) for each in result.record.story.sentences]
     assert not run(no_failover_promised, operations=20).found_by
-    assert not run("primary_backup", operations=20, planner=1).found_by
 
 
 def test_the_rerun_of_a_missed_failover_passes_once_the_system_is_repaired(monkeypatch):
@@ -197,11 +196,9 @@ def test_kills_find_the_wrong_order_of_writes_in_a_rare_compaction():
     assert grades - {"vacuous", "inert"} == {"valid"}
 
 
-def test_the_first_planner_draws_none_of_these_faults():
+def test_the_default_faults_include_an_availability_check():
     for seed in range(10):
-        old, new = (plan_of(sb.Test(system="raft", seed=seed, planner=planner)).faults for planner in (1, 2))
-        assert any(fault.until_served for fault in new)
-        assert not [each for each in old if each.after_heal or each.family in ("patient-clients", "old-messages")]
+        assert any(fault.until_served for fault in plan_of(sb.Test(system="raft", seed=seed)).faults)
 
 
 @pytest.mark.slow
@@ -223,7 +220,5 @@ def test_real_processes_refuse_the_faults_of_the_simulator(name):
 def test_kills_fall_between_the_file_operations_of_a_service():
     result = failing("compacting_service:wrong", faults="between-writes")
     assert any("remove log, create log.new" in each.writes for each in result.record.effects)
-    grades = {
-        run("compacting_service:correct", seed, faults="between-writes", planner=2).record.grade for seed in range(6)
-    }
+    grades = {run("compacting_service:correct", seed, faults="between-writes").record.grade for seed in range(6)}
     assert grades - {"vacuous", "inert"} == {"valid"}

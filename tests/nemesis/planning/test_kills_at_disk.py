@@ -33,8 +33,8 @@ def test_some_kills_wait_for_the_disk_and_all_other_faults_stay() -> None:
     assert kills / 4 < moments.total() < kills / 2
 
 
-@pytest.mark.parametrize(("servers", "version", "blocks"), [("a", 4, True), ("a", 3, False), ("abc", 4, False)])
-def test_kills_of_a_single_server_block_a_write_first(servers: str, version: int, blocks: bool) -> None:
+@pytest.mark.parametrize(("servers", "blocks"), [("a", True), ("abc", False)])
+def test_kills_of_a_single_server_block_a_write_first(servers: str, blocks: bool) -> None:
     faults = plan(
         "kill",
         model=replace(catalogue.system("etcd").fault_model, traced=True),
@@ -42,7 +42,6 @@ def test_kills_of_a_single_server_block_a_write_first(servers: str, version: int
         messages=(),
         duration=300 * SECOND,
         random=Random(1),
-        version=version,
     )
     at_writes = [each.at for each in faults if isinstance(each.at, Trigger) and each.at.moment == "writes"]
     assert at_writes

@@ -6,8 +6,6 @@ from splitbrain.bench.runner.preparation import plan_of
 
 def test_the_last_partition_follows_the_random_faults():
     *drawn, last = (each for each in plan_of(Test("paxos", faults="kill,partition")).faults if not each.after_heal)
-    former = plan_of(Test("paxos", faults="kill,partition", planner=4)).faults
-    assert drawn == [each for each in former if not each.after_heal]
     assert (last.family, last.shape) == ("partition", "isolate")
     assert all(last.begins > (each.by or each.begins + each.lasts) for each in drawn)
 

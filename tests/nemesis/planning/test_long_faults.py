@@ -43,7 +43,6 @@ def long_plans(system: str = "shop", **options: Any) -> list[Plan]:
 
 def test_some_runs_have_a_few_long_faults_on_one_group_with_calm_between() -> None:
     plans = long_plans()
-    assert 25 <= len(long_plans(planner=4)) <= 55
     assert 45 <= len(plans) <= 75
     for plan in plans:
         assert len(plan.faults) <= 4
@@ -65,7 +64,6 @@ def test_long_faults_end_within_a_given_time() -> None:
     assert all(fault.begins + fault.lasts <= 17 * SECOND for plan in plans for fault in plan.faults)
 
 
-def test_released_planners_named_faults_and_clusters_get_no_long_faults() -> None:
-    assert not long_plans(planner=3)
+def test_named_faults_and_clusters_get_no_long_faults() -> None:
     assert not long_plans(faults="kill")
     assert not long_plans("cluster")

@@ -12,12 +12,10 @@ def faults_of(seed, **options):
 
 
 @pytest.mark.parametrize("seed", range(5))
-def test_planner_9_only_adds_faults(seed):
-    released, current = faults_of(seed, planner=8), faults_of(seed)
-    assert not {"admin", "deploy"} & {fault.family for fault in released}
-    assert current[: len(released)] == released
-    assert {fault.type for fault in current if fault.family == "admin"} == {"compact", "read_only"}
-    validate_schedule(current, None, "plan")
+def test_the_default_faults_include_each_declared_operation(seed):
+    faults = faults_of(seed)
+    assert {fault.type for fault in faults if fault.family == "admin"} == {"compact", "read_only"}
+    validate_schedule(faults, None, "plan")
 
 
 @pytest.mark.parametrize(

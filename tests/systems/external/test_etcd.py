@@ -5,7 +5,6 @@ import socket
 import threading
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
-from dataclasses import replace
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from types import SimpleNamespace
@@ -87,9 +86,9 @@ def member_responses(revision: int, value: str) -> Answers:
     return {**now, "kv/range": {"kvs": [{"key": "eA==", "value": value}]}}
 
 
-def differences(*answers: Answers, **changes: Any) -> str:
+def differences(*answers: Answers) -> str:
     with members(*answers) as (sites, _):
-        return Etcd().differences([replace(site, **changes) for site in sites])
+        return Etcd().differences(sites)
 
 
 @pytest.fixture
@@ -118,7 +117,3 @@ def test_a_member_that_stays_behind_does_not_pass() -> None:
     assert "members differ at revision 11" in differences(member_responses(12, "MQ=="), member_responses(11, "Mg=="))
     with pytest.raises(TimeoutError, match="revision 1 of 12"):
         differences(member_responses(12, "MQ=="), member_responses(1, "MQ=="))
-
-
-def test_stored_runs_do_not_wait_for_a_member() -> None:
-    assert differences(member_responses(12, "MQ=="), member_responses(11, "MQ=="), compares_all_data=False) == ""

@@ -1,4 +1,4 @@
-"""Real databases in the simulated world."""
+"""Real databases in simulated mode."""
 
 import json
 import re

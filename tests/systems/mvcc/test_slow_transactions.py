@@ -129,7 +129,3 @@ def test_both_generators_write_unique_values_with_the_same_steps(workload, write
     # Only the random generator makes more than two steps.
     is_slow = [request.pause > 0 for request in requests if request.pause or len(request.input) > 2]
     assert [kind for kind, _ in groupby(is_slow)][:4] == [False, True, False, True]
-
-
-def test_an_earlier_planner_has_no_pauses():
-    assert not any(request.pause for request in requests_of(Test("mvcc", planner=7)))

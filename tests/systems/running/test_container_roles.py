@@ -44,7 +44,6 @@ def container_running(*lines: str, image: str = "built") -> Occupied:
         ({"a": "/opt/bitnami/etcd/bin/etcd", "b": "etcd grpc-proxy start", "c": "etcdctl watch x"}, "etcd", "a"),
         ({"a": "valkey-server *:6379", "b": "redis-sentinel *:26379 [sentinel]", "c": "redis_exporter"}, "redis", "ab"),
         ({"a": "redis-server *:7000 [cluster]"}, "redis_cluster", "a"),
-        ({"a": "mongod --replSet r", "b": "redis-server *:6379"}, "redis", "b"),
         ({"a": "/erts/bin/beam.smp -W w -- -s rabbit boot", "b": "/erts/bin/beam.smp -s shop"}, "rabbitmq", "a"),
         ({"a": "java -Xmx1g org.apache.zookeeper.server.quorum.QuorumPeerMain zoo.cfg"}, "zookeeper", "a"),
         ({"a": "mariadbd --wsrep-on", "b": "maxscale -d", "c": "sh -c mariadbd"}, "mariadb", "a"),
@@ -56,6 +55,14 @@ def test_client_and_servers_are_inferred_from_running_programs(
     containers = {name: container_running(line) for name, line in programs.items()}
     assert client_for(list(containers.values()), "") == client
     assert servers_among(containers, client) == list(servers)
+
+
+def test_mongodb_next_to_another_database_needs_a_named_client() -> None:
+    containers = {"a": container_running("mongod --replSet r"), "b": container_running("redis-server *:6379")}
+    with pytest.raises(UsageError, match="found mongodb and redis"):
+        client_for(list(containers.values()), "")
+    assert client_for(list(containers.values()), "redis") == "redis"
+    assert servers_among(containers, "redis") == ["b"]
 
 
 def test_two_databases_are_ambiguous() -> None:

@@ -28,7 +28,7 @@ def test_responses_identify_the_leader_even_against_its_status(system):
     assert "random-target" not in {caveat.code for caveat in record.caveats}
 
 
-@pytest.mark.parametrize("options", [{"routing": "forwards"}, {"routing": "shards"}, {"planner": 9}], ids=str)
+@pytest.mark.parametrize("options", [{"routing": "forwards"}, {"routing": "shards"}], ids=str)
 def test_without_a_known_leader_the_run_has_a_caveat(options):
     record = paused(**options)
     assert record.tested.failovers is None

@@ -167,9 +167,9 @@ def test_connection_resets_reveal_missing_deduplication(
 
 @pytest.mark.slow
 @pytest.mark.parametrize("loss", ["closes", "hangs"])
-@pytest.mark.parametrize("world", [pytest.param("simulated", marks=needs_tracer), "real"])
-def test_a_retry_fits_into_the_timeout(run_store: Run, world: str, loss: str) -> None:
-    result = run_store(RETRYING, f"deduplicates {loss}", mode=world, faults="none", operations=20)
+@pytest.mark.parametrize("mode", [pytest.param("simulated", marks=needs_tracer), "real"])
+def test_a_retry_fits_into_the_timeout(run_store: Run, mode: str, loss: str) -> None:
+    result = run_store(RETRYING, f"deduplicates {loss}", mode=mode, faults="none", operations=20)
     assert result.grade == "valid"
     assert {op.outcome for op in result.history.operations} == {"ok"}
 

@@ -12,7 +12,7 @@ from splitbrain import Http
 from splitbrain.bench.checking.runs.responses.forms import form_of
 from splitbrain.bench.checking.runs.responses.suggestions import pattern_for
 from splitbrain.reports.counterexample.responses import response_text
-from splitbrain.systems.stores.exchange import Exchange, with_trusted_status
+from splitbrain.systems.stores.exchange import Exchange
 
 INPUTS = {"read": None, "write": 7, "cas": (6, 7)}
 
@@ -45,7 +45,6 @@ def test_a_status_is_certain_only_with_an_empty_or_declared_body(f: str, status:
     exchanges = [exchange_of(f, f"{status} {body}", **{meaning: (status, "known")}) for body in ("", "known", "new")]
     assert {exchange.meaning for exchange in exchanges} == {meaning}
     assert [exchange.certainty for exchange in exchanges] == ["certain", "certain", "guess"]
-    assert with_trusted_status(exchanges[-1]).certainty == "certain"
 
 
 @pytest.mark.parametrize(("f", "response"), [("write", "201 queued"), ("cas", "409 deposed"), ("read", "404 no route")])

@@ -68,13 +68,12 @@ def test_a_question_is_stored_and_fails_a_test_suite(register_system: Name, tmp_
 
 @pytest.mark.long
 def test_a_discarded_acknowledgement_is_a_caveat_unless_the_verdict_depends_on_it(register_system: Name) -> None:
-    def record_of(behavior: str, **options: Any) -> RunRecord:
+    def record_of(behavior: str) -> RunRecord:
         system = declared("envelope", behavior, 1, ok=None, unknown="page not found")
-        return run(register_system(system), seed=1, clients=1, **FAULT_FREE | {"operations": 300}, **options).record
+        return run(register_system(system), seed=1, clients=1, **FAULT_FREE | {"operations": 300}).record
 
     assert [caveat.code for caveat in record_of("applies-declined").caveats] == ["discarded-acknowledgement"]
     assert record_of("correct").reason_code == "ambiguous-response"
-    assert record_of("correct", planner=7).grade == "valid"
 
 
 def test_a_campaign_does_not_allow_for_an_unrecognized_read(register_system: Name) -> None:

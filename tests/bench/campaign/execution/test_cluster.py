@@ -5,7 +5,6 @@ import os
 import shutil
 import signal
 import subprocess
-import tarfile
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack
@@ -151,13 +150,8 @@ def test_a_killed_worker_loses_nothing(address: str) -> None:
         shutil.rmtree(DIRECTORY)
 
 
-def test_files_transfer_intact_with_the_tarfile_of_python_3_11_2(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """Its `extractall` takes no filter. What a server leaves in its directory may be linked to anywhere."""
-    extract = tarfile.TarFile.extractall
-    old = lambda archive, path=".", members=None, *, numeric_owner=False: extract(archive, path)  # noqa: E731
-    monkeypatch.setattr(tarfile.TarFile, "extractall", old)
+def test_files_transfer_intact(tmp_path: Path) -> None:
+    """The files in a server's directory may include links to any path."""
     made, data = tmp_path / "made", tmp_path / "made" / "data"
     data.mkdir(parents=True)
     (data / "log").write_text("all of it")

@@ -70,7 +70,7 @@ def splitbrain(folder: Path, arguments: str) -> str:
 def test_a_campaign_of_a_service_lists_unreached_code_also_after_a_resume(tmp_path: Path) -> None:
     (tmp_path / "store.py").write_text(STORE)
     (tmp_path / "tested.py").write_text(TESTED)
-    command = "campaign tested:system --name c --faults none --operations 10 --seeds 2 --processes 1 --coverage"
+    command = "campaign tested:system --name c --faults none --operations 10 --seeds 2 --jobs 1 --coverage"
     found = json.loads(splitbrain(tmp_path, f"{command} --json"))
     assert [(each["file"], each["what"], each["code"]) for each in found["coverage"]["tested:system"]["unreached"]] == [
         ("store.py", "never called", "def unused():"),

@@ -24,7 +24,7 @@ pytestmark = [
 @pytest.mark.slow
 @pytest.mark.long
 def test_campaign_survives_a_killed_worker(seed: int) -> None:
-    campaign = start_campaign("--processes", "2")
+    campaign = start_campaign("--jobs", "2")
     wait_for_random_progress(campaign, seed)
     workers = [process.pid for process in process_tree(campaign.pid) if process.pid != campaign.pid]
     if workers:  # else all is over
@@ -36,7 +36,7 @@ def test_campaign_survives_a_killed_worker(seed: int) -> None:
 @pytest.mark.slow
 @pytest.mark.sample
 def test_killed_campaign_resumes(seed: int) -> None:
-    campaign = start_campaign("--processes", "2")
+    campaign = start_campaign("--jobs", "2")
     wait_for_random_progress(campaign, seed)
     workers = [process for process in process_tree(campaign.pid) if process.pid != campaign.pid]
     campaign.kill()
@@ -44,7 +44,7 @@ def test_killed_campaign_resumes(seed: int) -> None:
     while any(start_time_of(worker.pid) == worker.started for worker in workers):
         time.sleep(0.01)  # they end by themselves, or this never does
     before = [line for line in lines() if line.endswith("\n")]
-    assert start_campaign("--processes", "2", "--resume").wait() == 1
+    assert start_campaign("--jobs", "2", "--resume").wait() == 1
     assert lines()[: len(before)] == before
     require_complete()
 

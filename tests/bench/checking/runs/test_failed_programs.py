@@ -24,8 +24,8 @@ def test_a_failure_counts_unless_a_fault_explains_it(failed_at, counts):
     times = sorted((0, 50, failed_at))
     history = History([execution(index, time, time == failed_at) for index, time in enumerate(times)])
     summary = RunnerSummary(operations=3, healed_at=30, ended_at=70, units=(), findings=(), liveness=None)
-    world = RuntimeRecord(effects=(Effect(unit=0, family="kill", started=20, stopped=30, count=1),))
-    played = FinishedRun(history, summary, [Fault(unit=0, family="kill", at=20, lasts=10)], world)
+    runtime = RuntimeRecord(effects=(Effect(unit=0, family="kill", started=20, stopped=30, count=1),))
+    played = FinishedRun(history, summary, [Fault(unit=0, family="kill", at=20, lasts=10)], runtime)
     assert [each.time for each in with_failed_programs(played).summary.findings] == [failed_at + 1] * counts
 
 
@@ -33,7 +33,7 @@ def test_a_failure_counts_unless_a_fault_explains_it(failed_at, counts):
 def test_a_failure_before_the_first_success_is_unconfirmed_without_a_fault(fault_at, is_unconfirmed):
     history = History([execution(0, 5, fails=True), execution(1, 50, fails=False)])
     summary = RunnerSummary(operations=2, healed_at=30, ended_at=70, units=(), findings=(), liveness=None)
-    world = RuntimeRecord(effects=(Effect(unit=0, family="kill", started=fault_at, stopped=30, count=1),))
-    played = FinishedRun(history, summary, [Fault(unit=0, family="kill", at=fault_at, lasts=10)], world)
+    runtime = RuntimeRecord(effects=(Effect(unit=0, family="kill", started=fault_at, stopped=30, count=1),))
+    played = FinishedRun(history, summary, [Fault(unit=0, family="kill", at=fault_at, lasts=10)], runtime)
     assert not with_failed_programs(played).summary.findings
     assert (early_failure(played) is not None) == is_unconfirmed

@@ -16,12 +16,10 @@ def triggered_at(node: str, **options):
 
 def test_a_role_selects_the_servers_that_report_it():
     assert triggered_at("role:leader").effects[1].targets == triggered_at("primaries").effects[1].targets != ()
-    assert triggered_at("role:leader", planner=6).effects[1].started is None
 
 
 def test_rest_selects_among_the_targets_of_its_fault():
     assert triggered_at("rest:0").effects[1].targets in (("s1",), ("s2",))
-    assert triggered_at("rest:0", planner=6).effects[1].targets in (("s3",), ("s4",), ("s5",))
 
 
 @pytest.mark.parametrize(

@@ -96,12 +96,8 @@ reads_x = ending_with_reads_of("x")
 
 @pytest.mark.slow
 def test_a_refused_final_read_does_not_hide_a_lost_write() -> None:
-    def grades(planner: int) -> set[str]:
-        given = {"workload": f"{__name__}:reads_x", "faults": "none", "operations": 20, "planner": planner}
-        return {run(f"{__name__}:unlucky", seed=seed, **given).grade for seed in range(5)}
-
-    assert grades(4) == {"invalid"}
-    assert grades(3) != {"invalid"}, "stored runs of that planner have no repeats"
+    options = {"workload": f"{__name__}:reads_x", "faults": "none", "operations": 20}
+    assert {run(f"{__name__}:unlucky", seed=seed, **options).grade for seed in range(5)} == {"invalid"}
 
 
 def kill(on: str, at: int, lasts: int, unit: int = 0) -> Fault:

@@ -94,7 +94,6 @@ def records(system: str, **options):
 @pytest.mark.parametrize("system", ["loses_and_recovers_soon", "loses_and_recovers_late"])
 def test_a_lost_shard_is_reported_whenever_it_recovers(system: str) -> None:
     assert {record.grade for record in records(system)} == {"invalid"}
-    assert "valid" in {record.grade for record in records(system, planner=6)}, "stored runs keep their requests"
 
 
 def test_a_correct_shard_that_recovers_late_passes_without_a_caveat() -> None:

@@ -7,6 +7,7 @@ import pytest
 
 from splitbrain import SECOND, CourseLab, History, MemoryJournal, Outline, Plan, Process, Test, UsageError, store
 from splitbrain.bench.runner.preparation import resolve
+from splitbrain.bench.runner.recovery.recovery import Recovery
 from splitbrain.bench.runner.runner import Runner
 from splitbrain.bench.runtimes.actions import Completed, Heal, Healed, HostLost, Invoke
 
@@ -21,9 +22,9 @@ def drive(monkeypatch):
     module = ModuleType("stuck")
     monkeypatch.setitem(sys.modules, "stuck", module)
 
-    def run(serves, *, rejects=False, at_heal=(), timeout="10s", planner=9, **declared):
+    def run(serves, *, rejects=False, at_heal=(), timeout="10s", **declared):
         module.system = store("true", port=7000, client=CLIENT, **declared)
-        test = Test("stuck:system", seed=1, clients=3, operations=6, faults="none", timeout=timeout, planner=planner)
+        test = Test("stuck:system", seed=1, clients=3, operations=6, faults="none", timeout=timeout)
         journal = MemoryJournal()
         runner = Runner(test, *resolve(test), Plan((), Outline(test.time)), journal)
         now, healed_at, values = 0, None, {}
@@ -75,15 +76,16 @@ def test_the_bound_counts_from_the_last_success_of_any_client(drive):
 
 
 @pytest.mark.parametrize(("seconds", "is_met"), [(0, True), (16, True), (29.9, True), (30.1, False), (45, False)])
-def test_ending_early_changes_no_verdict(drive, seconds, is_met):
+def test_ending_early_changes_no_verdict(drive, seconds, is_met, monkeypatch):
     def serves(op, values, since_heal):
         return since_heal is None or since_heal >= seconds * SECOND
 
     summary, operations = drive(serves, rejects=True)
-    released_summary, released_operations = drive(serves, rejects=True, planner=8)
-    assert summary.liveness.met == released_summary.liveness.met == is_met
-    assert summary.liveness.reason == released_summary.liveness.reason
-    assert (operations == released_operations) == is_met
+    monkeypatch.setattr(Recovery, "is_stuck", False)
+    full_summary, full_operations = drive(serves, rejects=True)
+    assert summary.liveness.met == full_summary.liveness.met == is_met
+    assert summary.liveness.reason == full_summary.liveness.reason
+    assert (operations == full_operations) == is_met
 
 
 def test_each_type_of_request_still_has_its_own_bound(drive):

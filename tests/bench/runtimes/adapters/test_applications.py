@@ -125,7 +125,7 @@ def test_servers_are_named_after_any_service() -> None:
 def test_a_driver_is_checked_when_its_database_is_used(
     installed: str, is_refused: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("importlib.metadata.version", lambda _: installed)
+    monkeypatch.setattr("splitbrain.systems.external.catalogue.version", lambda _: installed)
     refusal = pytest.raises(UsageError, match=rf"^redis needs redis 8\.2 or newer, not {installed}: pip install")
     with refusal if is_refused else nullcontext():
         Group(1, database="redis")

@@ -72,16 +72,6 @@ def test_a_refusal_has_its_reason_and_the_declaration(fault, field):
     assert f"`tolerance=Tolerance(kill=1, pause=1, {field}=True)`" in record.sentence
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("fault", "reason"),
-    [(errors(), "no server is left to hit"), (JUMP, "every clock that may go wrong is wrong already")],
-)
-def test_released_planners_refuse_both_faults_as_before(fault, reason):
-    (effect,) = simulated("default", "wall-lease", [fault], planner=10).record.effects
-    assert (effect.targets, effect.downgraded) == ((), reason)
-
-
 def test_one_server_at_a_time_has_disk_errors_and_counts_as_down():
     one, two = Tolerance(kill=1, pause=1, disk_errors=True), Tolerance(kill=2, disk_errors=True)
     degraded = frozenset({"n2"})
@@ -123,11 +113,10 @@ def test_a_jump_does_not_explain_an_earlier_failure():
 
 
 @pytest.mark.parametrize("name", ["default", "clockless", "bounded"])
-def test_the_default_faults_stay_the_same(name):
+def test_the_default_faults_have_no_disk_errors_or_large_jumps(name):
     for seed in range(20):
         faults = plan_of(Test(system=f"logging_store:{name}", seed=seed)).faults
-        former = plan_of(Test(system=f"logging_store:{name}", seed=seed, planner=10)).faults
-        assert [each.family for each in faults] == [each.family for each in former]
+        assert not {each.family for each in faults} & {"files.errors", "files.full"}
         assert all(each.delay <= 10_000_000 for each in faults if each.family == "clock.jump")
 
 

@@ -81,14 +81,14 @@ def threaded_clients(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Adapter, "shares_memory", True)
 
 
-def world_of(test: Test, system: System, say: Callable[[str], None] = lambda _: None) -> AdapterRuntime:
+def runtime_of(test: Test, system: System, say: Callable[[str], None] = lambda _: None) -> AdapterRuntime:
     return AdapterRuntime(RuntimeConfig(test, system, system.deploy(test.servers, None), on_progress=say), LocalBackend)
 
 
-def world(database: Adapter, **other: object) -> AdapterRuntime:
+def new_runtime(database: Adapter, **other: object) -> AdapterRuntime:
     system = replace(example(), database=database)
     test = changed(TEST, **other)
-    return world_of(test, system)
+    return runtime_of(test, system)
 
 
 @contextmanager
@@ -138,7 +138,7 @@ def test_a_starting_server_counts_as_down_unless_the_schedule_is_explicit(
     """It may be killed once more while it starts, so that it does start in the end."""
     plan = [Fault(unit=unit, family="kill", at=0, lasts=1, on=on) for unit, on in enumerate(("n1", "n1", "n1", "n2"))]
     test = changed(TEST, servers=2, schedule=tuple(plan) if by_hand else ())
-    with world_of(test, example()) as opened:
+    with runtime_of(test, example()) as opened:
         monkeypatch.setattr(Adapter, "ready", lambda self, site: False)
         for fault in plan:
             opened.perform(Inject(fault))
@@ -149,7 +149,7 @@ def test_a_starting_server_counts_as_down_unless_the_schedule_is_explicit(
 
 @pytest.mark.slow
 def test_a_kill_is_over_when_the_server_serves() -> None:
-    with world_of(TEST, example()) as opened:
+    with runtime_of(TEST, example()) as opened:
         opened.perform(Inject(Fault(unit=0, family="kill", at=0, lasts=1, on="n1")))
         opened.perform(Undo(0))
         [kill] = opened.effects
@@ -232,7 +232,7 @@ def test_child_processes_of_a_server_do_not_outlive_the_run() -> None:
         def commands(self, site: Site) -> Sequence[Sequence[str]]:
             return [["sh", "-c", "setsid sleep 1000 & exec sleep 1000"], *super().commands(site)]
 
-    with world(Forks()) as opened:
+    with new_runtime(Forks()) as opened:
         assert len(list(marked_pids(str(temporary.root())))) >= 3
         del opened
     assert list(marked_pids(str(temporary.root()))) == []
@@ -244,7 +244,7 @@ def test_a_server_that_does_not_start_is_an_error_that_shows_its_log() -> None:
         def commands(self, site: Site) -> Sequence[Sequence[str]]:
             return [["sh", "-c", "echo no space left; exit 3"]]
 
-    with pytest.raises(ContractError, match="n1 exited unexpectedly, with code 3: no space left"), world(Fails()):
+    with pytest.raises(ContractError, match="n1 exited unexpectedly, with code 3: no space left"), new_runtime(Fails()):
         pass
 
 
@@ -259,7 +259,7 @@ def test_readiness_timeout_reports_the_listening_address(tmp_path: Path) -> None
 
     said: list[str] = []
     test = changed(TEST, servers=1)
-    opened = world_of(test, replace(example(), database=Elsewhere()), said.append)
+    opened = runtime_of(test, replace(example(), database=Elsewhere()), said.append)
     with pytest.raises(ContractError) as error, opened:
         pass
     assert re.fullmatch(
@@ -322,7 +322,7 @@ def test_a_file_that_is_only_here_is_named_with_its_path(monkeypatch: pytest.Mon
             return [[sys.executable, "registerd.py"]]
 
     monkeypatch.chdir(SERVER)
-    with pytest.raises(ContractError, match=f"working directory: use {SERVER}/registerd.py"), world(Relative()):
+    with pytest.raises(ContractError, match=f"working directory: use {SERVER}/registerd.py"), new_runtime(Relative()):
         pass
 
 
@@ -331,9 +331,9 @@ def test_a_missing_program_is_an_error_that_says_what_to_install() -> None:
         programs = {"no-such-program": Program(install="install nothing")}  # noqa: RUF012
 
     with pytest.raises(UsageError, match="no-such-program not found: install nothing, or pass --binary"):
-        world(Needs())
+        new_runtime(Needs())
     with pytest.raises(UsageError, match="unknown program 'other'"):
-        world(Needs(), binaries=(("other", "/bin/true"),))
+        new_runtime(Needs(), binaries=(("other", "/bin/true"),))
 
 
 @pytest.mark.parametrize(
@@ -381,7 +381,7 @@ def test_a_report_lists_default_settings_and_missing_guarantees() -> None:
     options = {"reads": ("plain", "sync"), "flush": ("on", "off")}
     system = replace(example(), fault_model=model, options=options)
     test = changed(TEST, options=(("flush", "off"),))
-    with world_of(test, system) as opened:
+    with runtime_of(test, system) as opened:
         assert opened.record().facts == (
             ("by default", "reads=plain"),
             ("limits", "reads may be stale"),

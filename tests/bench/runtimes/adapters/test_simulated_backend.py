@@ -1,4 +1,4 @@
-"""A small server in Python with its adapter, in the simulated world. tests/systems/external has real databases."""
+"""A small server in Python with its adapter, in simulated mode. tests/systems/external has real databases."""
 
 import json
 import sys
@@ -167,10 +167,10 @@ def test_a_wrong_listening_address_is_reported() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("world", ["real", "simulated"])
-def test_an_error_in_prepare_is_an_adapter_error(world: str) -> None:
+@pytest.mark.parametrize("mode", ["real", "simulated"])
+def test_an_error_in_prepare_is_an_adapter_error(mode: str) -> None:
     with pytest.raises(ContractError, match="prepare for n1: ValueError: no settings"):
-        simulated("unprepared", mode=world, network="loopback")
+        simulated("unprepared", mode=mode, network="loopback")
 
 
 @pytest.mark.slow
@@ -273,7 +273,7 @@ def test_a_test_of_an_own_server_keeps_the_date_on_which_it_was_made(monkeypatch
     test = Test("variants:plain", mode="simulated")
     assert "--date 2040-02-03" in replay_command.command(test)
     assert "date='2040-02-03'" in repr(test)
-    others = Test("etcd", mode="simulated"), Test("variants:plain", mode="simulated", planner=4), Test("raft")
+    others = Test("etcd", mode="simulated"), Test("raft")
     assert {each.date for each in others} == {"seeded"}
     with pytest.raises(UsageError, match="date is '2040-02-30': expected a date"):
         Test("variants:plain", date="2040-02-30")

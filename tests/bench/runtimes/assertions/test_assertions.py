@@ -275,13 +275,13 @@ def test_a_service_in_real_time() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("world", ["real", pytest.param("simulated", marks=needs_tracer)])
+@pytest.mark.parametrize("mode", ["real", pytest.param("simulated", marks=needs_tracer)])
 @pytest.mark.parametrize("variant", ["correct", "forgetful"])
-def test_a_program_of_maelstrom_with_the_sdk(world: str, variant: str) -> None:
+def test_a_program_of_maelstrom_with_the_sdk(mode: str, variant: str) -> None:
     """The SDK prints a line on standard output, where the messages are."""
     node = shlex.join([sys.executable, str(SERVERS / "echo.py"), variant])
     options = around_a_restart("n0", Request("ping", None, "one", 0, at=0), Request("ping", None, "two", 0))
-    options |= {"mode": world, "workload": "echo", "servers": 1, "beyond_tolerance": True}
+    options |= {"mode": mode, "workload": "echo", "servers": 1, "beyond_tolerance": True}
     result = run("maelstrom", "recorded", binaries={"node": node}, **options)
     assert assertions_met(result) == {"an echo is asked for": True, "the count is that of the file": True}
     servers = read_servers(Path("recorded"))
@@ -294,9 +294,7 @@ def test_a_program_of_maelstrom_with_the_sdk(world: str, variant: str) -> None:
 
 
 @needs_tracer
-@pytest.mark.parametrize("planner", [2, 3])
-def test_the_runs_of_earlier_releases_keep_their_environment(planner: int) -> None:
-    """Otherwise stored runs of real servers would not replay."""
+def test_a_simulated_node_gets_the_path_of_its_assertion_file() -> None:
     node = shlex.join(["sh", "-c", f"echo given: ${OUTPUT_VARIABLE}. >&2; exit 1"])
-    with pytest.raises(ContractError, match=r"given: \.$" if planner == 2 else r"given: /sys/nodes/\S+jsonl"):
-        run("maelstrom", binaries={"node": node}, workload="echo", mode="simulated", planner=planner, seed=1)
+    with pytest.raises(ContractError, match=r"given: /sys/nodes/\S+jsonl"):
+        run("maelstrom", binaries={"node": node}, workload="echo", mode="simulated", seed=1)

@@ -86,10 +86,6 @@ def test_the_suggested_pattern_ignores_the_report_and_changes_nothing_else():
         assert ignoring.record.event_log == failed.event_log
 
 
-def test_a_run_of_an_earlier_release_is_not_scanned():
-    assert not run_store("thread", planner=9).record.crashes
-
-
 @pytest.mark.sample
 def test_a_report_shrinks_and_replays(cli):
     arguments = "run logging_stores:system -o bug=handler --faults none --operations 40 --seed 1 --shrink"

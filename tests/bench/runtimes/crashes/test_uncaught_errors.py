@@ -66,12 +66,6 @@ def test_an_error_has_one_verdict_in_both_modes(case, mode):
         assert any(record.ignored_errors[0].error in text for text in record.warnings) == (reason != "connection")
 
 
-@pytest.mark.parametrize("case", ["forked assert", "service task", "torn file", "own timeout", "framework bug"])
-def test_an_earlier_planner_only_warns(case):
-    record = run_case(*CASES[case][:2], planner=10)
-    assert (record.crashes, reasons_in(record)) == ((), ["planner"])
-
-
 @pytest.mark.parametrize(("bug", "errors"), [("abort", ["abort"]), ("aborted-worker", [])])
 def test_the_simulator_sees_a_silent_abort_unless_another_process_sent_it(bug, errors):
     assert [crash.origin.error for crash in run_case("logging_stores:forking", bug).crashes] == errors

@@ -30,12 +30,12 @@ class Server:
     name: str = "n1"
     log_start_offset: int = 0
     now: int = 0
-    excuse: str = ""
+    ignore_reason: str = ""
     may_exit: bool = False
 
     def watch(self, fail_on_log=(), ignore_in_log=(), framework=None, effects=()) -> LogWatcher:
         self.watcher = LogWatcher(
-            lambda: self.now, lambda _: self.excuse, lambda: effects, is_simulated=True, framework=framework
+            lambda: self.now, lambda _: self.ignore_reason, lambda: effects, is_simulated=True, framework=framework
         )
         self.watcher.watch(self, log_patterns(fail_on_log, ignore_in_log), self.log.parent, lambda: self.may_exit)
         return self.watcher
@@ -57,18 +57,18 @@ def server(tmp_path) -> Server:
     return server
 
 
-def test_a_report_has_the_time_and_excuse_of_its_first_line(server):
+def test_a_report_has_the_time_and_ignore_reason_of_its_first_line(server):
     server.write(THREAD[:100])
     assert server.settle() == []  # Its writer may be paused.
-    server.excuse = "corruption"
+    server.ignore_reason = "corruption"
     server.write(THREAD[100:])
     [event] = server.settle()
     assert (event.age, event.ignore_reason) == (2 * SETTLE_NS, "")
     assert event.traceback == ("app.py:4 in quota",)
 
 
-def test_a_repeated_report_counts_again_only_with_another_excuse(server):
-    for server.excuse in ("files.errors", "files.errors", "", ""):
+def test_a_repeated_report_counts_again_only_with_another_ignore_reason(server):
+    for server.ignore_reason in ("files.errors", "files.errors", "", ""):
         server.write(THREAD)
     assert [event.ignore_reason for event in server.settle()] == ["files.errors", ""]
 
@@ -86,11 +86,13 @@ def test_output_after_a_restart_does_not_complete_a_report(server):
     assert [event.origin.function for event in server.watcher.remaining()] == ["quota"]
 
 
-@pytest.mark.parametrize(("delay", "excuse", "count"), [(0, "", 0), (SETTLE_NS, "", 1), (0, "disk stall", 1)])
-def test_an_exit_replaces_only_the_report_that_it_quotes(server, delay, excuse, count):
+@pytest.mark.parametrize(("delay", "ignore_reason", "count"), [(0, "", 0), (SETTLE_NS, "", 1), (0, "disk stall", 1)])
+def test_an_exit_replaces_only_the_report_that_it_quotes(server, delay, ignore_reason, count):
     server.write(THREAD)
     server.now += delay
-    assert len(server.watcher.settled([Crashed("n1", "n1 exited", excuse)]) + server.watcher.remaining()) == count
+    assert (
+        len(server.watcher.settled([Crashed("n1", "n1 exited", ignore_reason)]) + server.watcher.remaining()) == count
+    )
 
 
 @pytest.mark.parametrize(("text", "may_exit", "count"), [(MAIN, False, 1), (MAIN, True, 0), (THREAD, True, 1)])
@@ -154,10 +156,10 @@ def test_ignore_in_log_excuses_single_lines_of_a_pattern(server):
 
 def test_a_log_file_is_followed_through_rotation_and_truncation(server):
     server.watch([("db.log", "first"), ("db.log", "second"), ("typo.log", "third")])
-    server.excuse = "power"
+    server.ignore_reason = "power"
     server.write("first\n")  # Not in the named file.
     server.write("first\nunsynced\n", "db.log")
-    server.excuse = ""
+    server.ignore_reason = ""
     server.write("first\n", "db.log", "w")
     server.write("the second file\n" + THREAD, "db.log", "w")
     events = server.settle()

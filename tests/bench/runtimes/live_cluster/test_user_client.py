@@ -1,4 +1,4 @@
-"""A whole run on a cluster that needs no server, so that the default tests cover this world."""
+"""A whole run on a cluster that needs no server, so that the default tests cover this mode."""
 
 from pathlib import Path
 

@@ -137,10 +137,10 @@ def test_a_program_that_ends_has_crashed() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("world", ["simulated", "real"])
-def test_a_program_has_crashed_although_its_child_keeps_the_output(world: str) -> None:
+@pytest.mark.parametrize("mode", ["simulated", "real"])
+def test_a_program_has_crashed_although_its_child_keeps_the_output(mode: str) -> None:
     program = echo_command("os._exit(3) if os.fork() else __import__('time').sleep(1000)")
-    result = simulated(program, servers=1, mode=world, timeout="5s")
+    result = simulated(program, servers=1, mode=mode, timeout="5s")
     assert result.grade == "crashed"
     crash = result.record.crashes[0]
     assert (crash.node, crash.origin.error) == ("n0", "exit code 3")

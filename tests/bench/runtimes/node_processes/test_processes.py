@@ -1,4 +1,4 @@
-"""The processes of the local world come and go with the bench."""
+"""The processes of real mode come and go with the bench."""
 
 import os
 import signal
@@ -27,7 +27,7 @@ from splitbrain.systems import temporary
 pytestmark = pytest.mark.real_time
 
 CYCLES = int(os.environ.get("SPLITBRAIN_CYCLES", "1"))
-"""How often a world is opened and closed; 50 by hand."""
+"""How often a runtime is opened and closed; 50 by hand."""
 
 BENCH = [sys.executable, "-m", "splitbrain", "run", "ping_pong", "--mode", "real", "--seed", "1", "--faults", "pause"]
 LONG = ["--operations", "100000", "--time", "1h"]
@@ -39,18 +39,18 @@ def root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return temporary.root()
 
 
-def world() -> LocalRuntime:
+def new_runtime() -> LocalRuntime:
     return LocalRuntime(example(), deploy(2, None), system.fault_model)
 
 
 @pytest.mark.slow
-def test_a_world_leaves_no_process_file_or_descriptor_behind(root: Path) -> None:
-    with world():
+def test_a_runtime_leaves_no_process_file_or_descriptor_behind(root: Path) -> None:
+    with new_runtime():
         pass  # so that whatever is opened once has been
     before = sorted(os.listdir("/proc/self/fd"))
     pids: list[int] = []
     for _ in range(CYCLES):
-        with world() as opened:
+        with new_runtime() as opened:
             pids += opened.pids().values()
             assert Driver(opened).told("look", "s2") == "0:"
     assert [pid for pid in pids if start_time_of(pid) is not None] == []
@@ -64,7 +64,7 @@ def test_a_server_keeps_serving_when_its_log_cannot_be_written(monkeypatch: pyte
     monkeypatch.setattr(
         "splitbrain.bench.runtimes.node_processes.machines.ThisMachine.log", lambda *_: Path("/dev/full")
     )
-    with world() as opened:
+    with new_runtime() as opened:
         driver = Driver(opened)
         assert [driver.told("look", "s2") for _ in range(3)] == ["0:", "0:", "0:"]
 
@@ -74,7 +74,7 @@ def test_a_failed_sync_ends_the_run_without_a_response(tmp_path: Path, monkeypat
     disk = tmp_path / "disk"
     disk.symlink_to(os.devnull)  # It accepts writes, but fdatasync fails with EINVAL.
     monkeypatch.setattr("splitbrain.bench.runtimes.node_processes.machines.ThisMachine.disk", lambda *_: str(disk))
-    with world() as opened:
+    with new_runtime() as opened:
         driver = Driver(opened)
         assert driver.told("note", "s1", "a") == "noted"
         with pytest.raises(BenchError, match="disk: cannot be written: Invalid argument"):
@@ -83,7 +83,7 @@ def test_a_failed_sync_ends_the_run_without_a_response(tmp_path: Path, monkeypat
 
 @pytest.mark.slow
 def test_a_server_that_ends_by_itself_ends_the_run() -> None:
-    with world() as opened:
+    with new_runtime() as opened:
         driver = Driver(opened)
         os.kill(opened.pids()["s1"], signal.SIGKILL)
         with pytest.raises(ContractError, match="s1 exited unexpectedly, with code -9"):
@@ -103,7 +103,7 @@ def test_a_system_that_cannot_be_started_is_an_error_that_says_why() -> None:
 @pytest.mark.slow
 def test_an_oversized_message_is_reported_by_name(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("splitbrain.bench.runtimes.node_processes.node.MESSAGE_LIMIT_BYTES", 1000)
-    with world() as opened:
+    with new_runtime() as opened:
         driver = Driver(opened)
         driver.ask("note", "s1", "x" * 1000)
         with pytest.raises(ContractError, match=r"c0: a Note of 1,0\d\d bytes is too long"):
@@ -154,7 +154,7 @@ def recorded_processes(root: Path) -> list[str]:
 
 
 @pytest.mark.slow
-def test_a_run_is_kept_and_checked_as_in_the_simulated_world(tmp_path: Path) -> None:
+def test_a_run_is_kept_and_checked_as_in_simulated_mode(tmp_path: Path) -> None:
     test = Test(
         system="primary_backup", workload="kv", seed=1, faults="partition,kill", mode="real", operations=60, rate=100
     )
@@ -178,7 +178,7 @@ def test_a_run_is_kept_and_checked_as_in_the_simulated_world(tmp_path: Path) -> 
 
 @pytest.mark.slow
 def test_many_faults_during_a_pause_do_not_block_the_bench() -> None:
-    with world() as runtime:
+    with new_runtime() as runtime:
         driver = Driver(runtime)
         pause = driver.begin("pause", "s2")
         for _ in range(200):

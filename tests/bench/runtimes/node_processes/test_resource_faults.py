@@ -1,4 +1,4 @@
-"""Slow servers, and servers that can open no further files, in the local world."""
+"""Slow servers, and servers that can open no further files, in real mode."""
 
 import os
 import resource
@@ -18,66 +18,66 @@ pytestmark = pytest.mark.real_time
 
 
 @pytest.fixture(scope="module")
-def world() -> Iterator[LocalRuntime]:
+def runtime() -> Iterator[LocalRuntime]:
     with LocalRuntime(example(), deploy(2, None), system.fault_model) as opened:
         yield opened
 
 
 @pytest.fixture
-def driver(world: LocalRuntime) -> Iterator[Driver]:
-    yield Driver(world)
-    world._injector.heal()
+def driver(runtime: LocalRuntime) -> Iterator[Driver]:
+    yield Driver(runtime)
+    runtime._injector.heal()
 
 
-def wait_for_state(world: LocalRuntime, server: str, wanted: str) -> None:
+def wait_for_state(runtime: LocalRuntime, server: str, wanted: str) -> None:
     """Wait until the process is in one of these states."""
-    path = Path(f"/proc/{world.pids()[server]}/stat")
+    path = Path(f"/proc/{runtime.pids()[server]}/stat")
     while path.read_text().rpartition(")")[2].split()[0] not in wanted:
         os.sched_yield()
 
 
-def kill_and_start(world: LocalRuntime, driver: Driver, server: str) -> None:
+def kill_and_start(runtime: LocalRuntime, driver: Driver, server: str) -> None:
     killed = driver.begin("kill", server)
-    world.perform(Undo(killed.fault.unit))
-    while not world._coordinator.all_started:
-        driver.reports += world.advance(None)
+    runtime.perform(Undo(killed.fault.unit))
+    while not runtime._coordinator.all_started:
+        driver.reports += runtime.advance(None)
 
 
-def open_file_limit(world: LocalRuntime, server: str) -> int:
-    return resource.prlimit(world.pids()[server], resource.RLIMIT_NOFILE)[0]
+def open_file_limit(runtime: LocalRuntime, server: str) -> int:
+    return resource.prlimit(runtime.pids()[server], resource.RLIMIT_NOFILE)[0]
 
 
 @pytest.mark.slow
-def test_a_slow_server_is_paused_repeatedly_and_still_responds(world: LocalRuntime, driver: Driver) -> None:
+def test_a_slow_server_is_paused_repeatedly_and_still_responds(runtime: LocalRuntime, driver: Driver) -> None:
     unit = driver.begin("cpu.slow", "s1", rate=0.6)
     assert unit.nodes == ("s1",)
     for _ in range(2):
-        wait_for_state(world, "s1", "T")
-        wait_for_state(world, "s1", "RS")
+        wait_for_state(runtime, "s1", "T")
+        wait_for_state(runtime, "s1", "RS")
     driver.notes("s1")
-    world.perform(Undo(unit.fault.unit))
-    wait_for_state(world, "s1", "RS")
+    runtime.perform(Undo(unit.fault.unit))
+    wait_for_state(runtime, "s1", "RS")
     assert driver.count(unit) > 50
-    (effect,) = [effect for effect in world.effects if effect.unit == unit.fault.unit]
+    (effect,) = [effect for effect in runtime.effects if effect.unit == unit.fault.unit]
     assert effect.done.endswith(" ms of CPU throttling")
     assert effect.detail == "s1 for 60% of the time"
 
 
 @pytest.mark.slow
 def test_a_slow_server_may_be_paused_and_killed_and_is_slow_again_when_it_is_back(
-    world: LocalRuntime, driver: Driver
+    runtime: LocalRuntime, driver: Driver
 ) -> None:
     slow = driver.begin("cpu.slow", "s1", rate=0.5)
     paused = driver.begin("pause", "s1")
-    wait_for_state(world, "s1", "T")
+    wait_for_state(runtime, "s1", "T")
     driver.ask("look", "s1")
     assert driver.silence()
-    world.perform(Undo(paused.fault.unit))
-    kill_and_start(world, driver, "s1")
+    runtime.perform(Undo(paused.fault.unit))
+    kill_and_start(runtime, driver, "s1")
     driver.notes("s1")
-    wait_for_state(world, "s1", "T")
-    world.perform(Undo(slow.fault.unit))
-    wait_for_state(world, "s1", "RS")
+    wait_for_state(runtime, "s1", "T")
+    runtime.perform(Undo(slow.fault.unit))
+    wait_for_state(runtime, "s1", "RS")
     assert driver.count(slow) > 0
 
 
@@ -88,20 +88,20 @@ def test_a_server_is_not_made_slow_twice(driver: Driver) -> None:
     assert driver.begin("cpu.slow", "all", rate=0.1).nodes == ("s2",)
 
 
-def test_open_files_are_limited_and_the_limit_is_lifted(world: LocalRuntime, driver: Driver) -> None:
-    before = open_file_limit(world, "s1")
+def test_open_files_are_limited_and_the_limit_is_lifted(runtime: LocalRuntime, driver: Driver) -> None:
+    before = open_file_limit(runtime, "s1")
     unit = driver.begin("files.limit", "s1")
-    assert open_file_limit(world, "s1") < 100 < before
+    assert open_file_limit(runtime, "s1") < 100 < before
     assert driver.count(unit) == 1
-    world.perform(Undo(unit.fault.unit))
-    assert open_file_limit(world, "s1") == before
+    runtime.perform(Undo(unit.fault.unit))
+    assert open_file_limit(runtime, "s1") == before
 
 
 @pytest.mark.slow
-def test_a_connection_that_a_limited_server_cannot_accept_is_made_later(world: LocalRuntime, driver: Driver) -> None:
+def test_a_connection_that_a_limited_server_cannot_accept_is_made_later(runtime: LocalRuntime, driver: Driver) -> None:
     driver.begin("files.limit", "s1")
     driver.notes("s2")
-    kill_and_start(world, driver, "s2")
+    kill_and_start(runtime, driver, "s2")
     number = driver.ask("pass", "s2", "s1")  # over a new connection
     assert driver.silence()
     driver.heal()

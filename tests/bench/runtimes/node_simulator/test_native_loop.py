@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 import scripted
-from scripted import Said, Scripted, World, fault, trigger
+from scripted import Cluster, Said, Scripted, fault, trigger
 
 from splitbrain import Test, run
 from splitbrain.bench.definition import catalogue
@@ -56,21 +56,21 @@ class ByName(Scripted):
 def test_arguments_may_be_given_by_name(native: bool, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Loop, "_native", native and NATIVE)
     monkeypatch.setattr(scripted, "Scripted", ByName)
-    world = World()
-    world.tell("s1", "timer first 5")
-    world.run(20)
-    assert sorted(word for word, _ in world.said()) == ["again", "first"]
+    cluster = Cluster()
+    cluster.tell("s1", "timer first 5")
+    cluster.run(20)
+    assert sorted(word for word, _ in cluster.said()) == ["again", "first"]
 
 
 @pytest.mark.parametrize("native", [False, True])
 def test_a_timer_may_be_set_for_later_than_any_run(native: bool, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Loop, "_native", native and NATIVE)
-    world = World()
-    world.tell("s1", f"timer never {10**20}")
-    world.tell("s2", "timer soon 5")
-    world.run(20)
-    assert world.sim.advance(None) == []  # it ends
-    assert [word for word, _ in world.said()] == ["soon"]
+    cluster = Cluster()
+    cluster.tell("s1", f"timer never {10**20}")
+    cluster.tell("s2", "timer soon 5")
+    cluster.run(20)
+    assert cluster.sim.advance(None) == []  # it ends
+    assert [word for word, _ in cluster.said()] == ["soon"]
 
 
 class TwoSteps(Scripted):
@@ -98,8 +98,8 @@ def test_a_node_stopped_in_a_timer_handler_sends_nothing_more(
 ) -> None:
     monkeypatch.setattr(Loop, "_native", native and NATIVE)
     monkeypatch.setattr(scripted, "Scripted", TwoSteps)
-    world = World(monitors=(Heard(),))
-    world.tell("s1", "timer first 5")
-    world.sim.perform(Arm(fault(0, family, on="s1", at=trigger("after_send", "Said"))))
-    world.run(20)
-    assert [word for word, _ in world.said()] == ["first"]
+    cluster = Cluster(monitors=(Heard(),))
+    cluster.tell("s1", "timer first 5")
+    cluster.sim.perform(Arm(fault(0, family, on="s1", at=trigger("after_send", "Said"))))
+    cluster.run(20)
+    assert [word for word, _ in cluster.said()] == ["first"]

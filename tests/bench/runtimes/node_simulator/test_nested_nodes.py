@@ -71,7 +71,7 @@ def totals(sim: Simulation) -> list[int]:
     return [server.total, *(counter.total for counter in server.subnodes.values() if isinstance(counter, Counter))]
 
 
-def world(**options: bool) -> Simulation:
+def new_runtime(**options: bool) -> Simulation:
     names = dict.fromkeys(("s1", "s2"), "server")
     return Simulation(
         Deployment(dict.fromkeys(names, Server), names, Idle),
@@ -84,7 +84,7 @@ def world(**options: bool) -> Simulation:
 
 
 def test_messages_timers_and_storage_of_nested_nodes_are_their_own() -> None:
-    sim = world()
+    sim = new_runtime()
     sim.advance(15 * MS)
     assert totals(sim) == [1, 10, 100]
     sim.advance(30 * MS)
@@ -92,7 +92,7 @@ def test_messages_timers_and_storage_of_nested_nodes_are_their_own() -> None:
 
 
 def test_a_kill_takes_nested_memory_too_and_synced_writes_survive() -> None:
-    sim = world()
+    sim = new_runtime()
     sim.advance(15 * MS)
     sim.perform(Inject(Fault(unit=0, family="kill", on="s1", at=0, lasts=0)))
     sim.perform(Undo(0))
@@ -103,7 +103,7 @@ def test_a_kill_takes_nested_memory_too_and_synced_writes_survive() -> None:
 def test_nested_nodes_survive_pickling_and_the_codec() -> None:
     hashes = set()
     for options in ({}, {"codec": True}, {"pickle_nodes": True}):
-        sim = world(**options)
+        sim = new_runtime(**options)
         sim.advance(60 * MS)
         assert totals(sim)[1:] == [1010, 1100]
         hashes.add(sim.event_log_hash())

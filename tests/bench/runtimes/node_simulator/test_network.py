@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from scripted import World, fault, trigger, words
+from scripted import Cluster, fault, trigger, words
 
 from splitbrain.bench.runtimes.actions import Arm, Heal, Injected, Undo
 from splitbrain.bench.runtimes.nodes.links import NetworkProfile, chance, log_uniform
@@ -12,17 +12,17 @@ WIDE = NetworkProfile()
 
 def chatter(unit: dict[str, Any] | None, seed: int = 3) -> dict[str, list[float]]:
     """Forty words from s1 to s2 and forty from s2 to s1, each with how long every copy took."""
-    world = World(seed, network=WIDE)
-    world.tell("s1", *(f"tell s2 s1-{number}" for number in range(40)))
-    world.tell("s2", *(f"tell s1 s2-{number}" for number in range(40)), thread=1)
+    cluster = Cluster(seed, network=WIDE)
+    cluster.tell("s1", *(f"tell s2 s1-{number}" for number in range(40)))
+    cluster.tell("s2", *(f"tell s1 s2-{number}" for number in range(40)), thread=1)
     if unit is not None:
-        world.inject(0, **unit)
-    world.run(100)
+        cluster.inject(0, **unit)
+    cluster.run(100)
     arrivals: dict[str, list[float]] = {}
-    for record in world.sim.trace:
+    for record in cluster.sim.trace:
         if record["kind"] == "deliver" and record["type"] == "Said":
             arrivals.setdefault(record["fields"]["word"], []).append(record["time"] - record["sent"])
-    assert unit is None or world.sim.effects[0].count > 0
+    assert unit is None or cluster.sim.effects[0].count > 0
     return arrivals
 
 
@@ -48,13 +48,13 @@ def test_delays_are_bounded_and_leave_the_others_alone() -> None:
 
 
 def test_two_faults_of_one_kind_have_independent_randomness() -> None:
-    world = World()
+    cluster = Cluster()
     for unit in (0, 1):
-        world.inject(unit, "messages.loss", on="s2", rate=0.5)
-    world.tell("s1", *(f"tell s2 {number}" for number in range(400)))
-    world.run(10)
-    assert 70 < len(world.said()) < 130
-    assert all(100 < effect.count < 240 for effect in world.sim.effects)
+        cluster.inject(unit, "messages.loss", on="s2", rate=0.5)
+    cluster.tell("s1", *(f"tell s2 {number}" for number in range(400)))
+    cluster.run(10)
+    assert 70 < len(cluster.said()) < 130
+    assert all(100 < effect.count < 240 for effect in cluster.sim.effects)
 
 
 def test_network_behavior_is_determined_by_the_seed() -> None:
@@ -73,60 +73,60 @@ def test_keyed_draws_are_spread_evenly() -> None:
 
 
 def test_messages_overtake_each_other() -> None:
-    world = World(network=WIDE)
-    world.tell("s1", *(f"tell s2 {number}" for number in range(10)))
-    world.run(20)
-    arrived = [int(word) for word in words(world.said())]
+    cluster = Cluster(network=WIDE)
+    cluster.tell("s1", *(f"tell s2 {number}" for number in range(10)))
+    cluster.run(20)
+    arrived = [int(word) for word in words(cluster.said())]
     assert sorted(arrived) == list(range(10))
     assert arrived != sorted(arrived)
 
 
 def test_a_partition_drops_new_and_in_flight_messages() -> None:
-    world = World()
-    world.tell("s1", "tell s2 on-the-wire")
-    world.run(1.5)
-    world.inject(0, "partition", shape="halves", on="all")
-    world.tell("s1", "tell s2 sent-later")
-    world.run(5)
-    assert world.said() == []
-    assert words(world.said("drop")) == ["on-the-wire", "sent-later"]
-    assert world.sim.effects[0].count == 2
+    cluster = Cluster()
+    cluster.tell("s1", "tell s2 on-the-wire")
+    cluster.run(1.5)
+    cluster.inject(0, "partition", shape="halves", on="all")
+    cluster.tell("s1", "tell s2 sent-later")
+    cluster.run(5)
+    assert cluster.said() == []
+    assert words(cluster.said("drop")) == ["on-the-wire", "sent-later"]
+    assert cluster.sim.effects[0].count == 2
 
 
 def test_overlapping_cuts_heal_only_with_the_last() -> None:
-    world = World()
-    world.inject(0, "partition", shape="halves", on="all")
-    world.inject(1, "partition", shape="halves", on="all")
-    world.sim.perform(Undo(0))
-    world.tell("s1", "tell s2 still-cut")
-    world.run(5)
-    world.sim.perform(Undo(1))
-    world.tell("s1", "tell s2 healed")
-    world.run(5)
-    assert words(world.said()) == ["healed"]
-    assert [effect.count for effect in world.sim.effects] == [0, 1]
-    assert all(effect.stopped is not None for effect in world.sim.effects)
+    cluster = Cluster()
+    cluster.inject(0, "partition", shape="halves", on="all")
+    cluster.inject(1, "partition", shape="halves", on="all")
+    cluster.sim.perform(Undo(0))
+    cluster.tell("s1", "tell s2 still-cut")
+    cluster.run(5)
+    cluster.sim.perform(Undo(1))
+    cluster.tell("s1", "tell s2 healed")
+    cluster.run(5)
+    assert words(cluster.said()) == ["healed"]
+    assert [effect.count for effect in cluster.sim.effects] == [0, 1]
+    assert all(effect.stopped is not None for effect in cluster.sim.effects)
 
 
 def test_heal_ends_everything_and_disarms_triggers() -> None:
-    world = World()
-    world.inject(0, "messages.loss", rate=1.0)
-    world.sim.perform(Arm(fault(1, "kill", on="s1", at=trigger("deliver", "Do"))))
-    world.sim.perform(Heal())
-    world.tell("s1", "say safe")
-    world.run(5)
-    assert words(world.said()) == ["safe"]
+    cluster = Cluster()
+    cluster.inject(0, "messages.loss", rate=1.0)
+    cluster.sim.perform(Arm(fault(1, "kill", on="s1", at=trigger("deliver", "Do"))))
+    cluster.sim.perform(Heal())
+    cluster.tell("s1", "say safe")
+    cluster.run(5)
+    assert words(cluster.said()) == ["safe"]
 
 
 def trigger_time(moment: str, type_: str = "", **fields: Any) -> float | None:
     """When a pause armed for that moment begins, in milliseconds, while s1 is told three things."""
-    world = World()
-    world.sim.perform(Arm(fault(0, "pause", on="s1", at=trigger(moment, type_, **fields))))
+    cluster = Cluster()
+    cluster.sim.perform(Arm(fault(0, "pause", on="s1", at=trigger(moment, type_, **fields))))
     for number in range(3):
-        world.tell("s1", f"role r{number}", "sync", f"say {number}")
-        for report in world.run(20):
+        cluster.tell("s1", f"role r{number}", "sync", f"say {number}")
+        for report in cluster.run(20):
             if isinstance(report, Injected):
-                return round((world.sim.effects[0].started or 0) / 1_000_000, 1)
+                return round((cluster.sim.effects[0].started or 0) / 1_000_000, 1)
     return None
 
 
@@ -145,11 +145,11 @@ def test_triggers_fire_at_their_moment_the_nth_time_and_not_before_their_time() 
 
 
 def test_a_kill_on_delivery_loses_the_message() -> None:
-    world = World()
-    world.sim.perform(Arm(fault(0, "kill", on="trigger", at=trigger("deliver", "Do"))))
-    world.tell("s1", "tell s2 lost")
-    world.run(5)
-    world.sim.perform(Undo(0))
-    world.run(5)
-    assert world.said() == []
-    assert world.sim.effects[0].count == 1
+    cluster = Cluster()
+    cluster.sim.perform(Arm(fault(0, "kill", on="trigger", at=trigger("deliver", "Do"))))
+    cluster.tell("s1", "tell s2 lost")
+    cluster.run(5)
+    cluster.sim.perform(Undo(0))
+    cluster.run(5)
+    assert cluster.said() == []
+    assert cluster.sim.effects[0].count == 1

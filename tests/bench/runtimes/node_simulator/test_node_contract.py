@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 from time import monotonic
 
 import pytest
-from scripted import MODEL, MS, World
+from scripted import MODEL, MS, Cluster
 
 from splitbrain.bench.runtimes.node_simulator import Simulation
 from splitbrain.errors import ContractError
@@ -27,7 +27,7 @@ class Idle(ClientNode):
 
 
 def simulate(node: Callable[[], Node], *, codec: bool = False, pickle_nodes: bool = False) -> Simulation:
-    """A world of two such nodes that ran for ten milliseconds."""
+    """A cluster of two such nodes that ran for ten milliseconds."""
     deployment = Deployment({"s1": node, "s2": node}, {"s1": "server", "s2": "server"}, Idle)
     sim = Simulation(deployment, 1, 1, model=MODEL, codec=codec, pickle_nodes=pickle_nodes)
     sim.advance(10 * MS)
@@ -168,7 +168,7 @@ def _in_parts(self: Node, ctx: Context) -> Iterator[int]:
         (type("Taker", (), {}), r"s1 is a Taker, not a Node: write `class Taker\(splitbrain\.Node\)`"),
     ],
 )
-def test_handlers_and_messages_are_checked_when_the_world_is_made(node: type[Node], error: str) -> None:
+def test_handlers_and_messages_are_checked_when_the_cluster_is_made(node: type[Node], error: str) -> None:
     with pytest.raises(ContractError, match=error):
         Simulation(Deployment({"s1": node}, {"s1": "server"}, Idle), 0, 1, model=MODEL)
 
@@ -248,6 +248,6 @@ def test_unencodable_and_mistyped_messages_are_detected() -> None:
 
 
 def test_a_wrong_step_of_a_client_names_the_client() -> None:
-    world = World()
+    cluster = Cluster()
     with pytest.raises(ContractError, match=r"^c0: Teller\.on_invoke at 0.000 s: unknown node 's9'"):
-        world.tell("s9", "say hello")
+        cluster.tell("s9", "say hello")

@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from threading import Lock
 from typing import Any, ClassVar
 
-from scripted import MS, Do, Said, Scripted, World, fault, words
+from scripted import MS, Cluster, Do, Said, Scripted, fault, words
 
 from splitbrain.bench.runtimes.actions import Completed, Discard, Heal, Healed, Injected, InvariantBroken, Undo, Undone
 from splitbrain.nemesis.fault import Unit
@@ -13,70 +13,70 @@ from splitbrain.systems.system import Broken
 
 
 def test_a_timer_replaces_the_one_of_the_same_name() -> None:
-    world = World()
-    world.tell("s1", "timer early 5", "timer late 8")
-    world.run(20)
-    assert world.said() == [("late", 9.0)]
+    cluster = Cluster()
+    cluster.tell("s1", "timer early 5", "timer late 8")
+    cluster.run(20)
+    assert cluster.said() == [("late", 9.0)]
 
 
 def test_a_cancelled_timer_stays_silent() -> None:
-    world = World()
-    world.tell("s1", "timer never 5")
-    world.run(3)
-    world.tell("s1", "cancel")
-    world.run(20)
-    assert world.said() == []
+    cluster = Cluster()
+    cluster.tell("s1", "timer never 5")
+    cluster.run(3)
+    cluster.tell("s1", "cancel")
+    cluster.run(20)
+    assert cluster.said() == []
 
 
 def test_a_timer_can_be_cancelled_before_its_handlers_sync_is_done() -> None:
-    world = World()
-    world.tell("s1", "timer never 5", "sync")
-    world.run(5)
-    world.tell("s1", "cancel")
-    world.run(30)
-    assert world.said() == []
+    cluster = Cluster()
+    cluster.tell("s1", "timer never 5", "sync")
+    cluster.run(5)
+    cluster.tell("s1", "cancel")
+    cluster.run(30)
+    assert cluster.said() == []
 
 
 def test_a_timer_dies_with_its_epoch() -> None:
-    world = World()
-    world.tell("s1", "timer never 10")
-    world.run(5)
-    world.inject(0, "kill")
-    world.sim.perform(Undo(0))
-    world.run(30)
-    assert world.said() == []
+    cluster = Cluster()
+    cluster.tell("s1", "timer never 10")
+    cluster.run(5)
+    cluster.inject(0, "kill")
+    cluster.sim.perform(Undo(0))
+    cluster.run(30)
+    assert cluster.said() == []
 
 
 def test_a_paused_node_handles_everything_in_order_when_it_continues() -> None:
-    world = World()
-    world.tell("s1", "timer ring 5")
-    world.run(2)
-    world.inject(0, "pause")
+    cluster = Cluster()
+    cluster.tell("s1", "timer ring 5")
+    cluster.run(2)
+    cluster.inject(0, "pause")
     for word in ("one", "two", "three"):
-        world.tell("s1", f"tell s2 {word}")
-        world.run(3)
-    world.run(20)
-    assert world.said() == []
-    world.sim.perform(Undo(0))
-    world.run(10)
-    order = [record["fields"]["steps"] for record in world.sim.trace if record["type"] == "Do"]
+        cluster.tell("s1", f"tell s2 {word}")
+        cluster.run(3)
+    cluster.run(20)
+    assert cluster.said() == []
+    cluster.sim.perform(Undo(0))
+    cluster.run(10)
+    order = [record["fields"]["steps"] for record in cluster.sim.trace if record["type"] == "Do"]
     assert order[1:] == [["tell s2 one"], ["tell s2 two"], ["tell s2 three"]]
-    assert sorted(world.said()) == [("one", 31.0), ("ring", 31.0), ("three", 31.0), ("two", 31.0)]
+    assert sorted(cluster.said()) == [("one", 31.0), ("ring", 31.0), ("three", 31.0), ("two", 31.0)]
 
 
 def test_a_paused_node_that_is_killed_comes_back_with_the_end_of_the_kill() -> None:
-    world = World()
-    world.inject(0, "pause")
-    world.inject(1, "kill")
-    assert world.run(1) == [Injected(unit(0, "pause")), Injected(unit(1, "kill"))]
-    world.sim.perform(Undo(0))
-    assert world.sim.roles() == {"s2": ""}
-    world.sim.perform(Heal())
-    assert world.run(1) == [Undone(0), Healed()]
-    assert world.sim.roles() == {"s1": "", "s2": ""}
-    world.tell("s1", "say alive")
-    world.run(5)
-    assert words(world.said()) == ["alive"]
+    cluster = Cluster()
+    cluster.inject(0, "pause")
+    cluster.inject(1, "kill")
+    assert cluster.run(1) == [Injected(unit(0, "pause")), Injected(unit(1, "kill"))]
+    cluster.sim.perform(Undo(0))
+    assert cluster.sim.roles() == {"s2": ""}
+    cluster.sim.perform(Heal())
+    assert cluster.run(1) == [Undone(0), Healed()]
+    assert cluster.sim.roles() == {"s1": "", "s2": ""}
+    cluster.tell("s1", "say alive")
+    cluster.run(5)
+    assert words(cluster.said()) == ["alive"]
 
 
 def unit(number: int, family: str) -> Unit:
@@ -84,37 +84,37 @@ def unit(number: int, family: str) -> Unit:
 
 
 def test_messages_queued_for_a_paused_node_are_lost_when_it_is_killed() -> None:
-    world = World()
-    world.inject(0, "pause")
-    world.tell("s1", "say lost")
-    world.run(5)
-    world.inject(1, "kill")
-    world.sim.perform(Undo(1))
-    world.sim.perform(Undo(0))
-    world.inject(2, "pause")
-    world.sim.perform(Undo(2))
-    world.run(5)
-    assert world.said() == []
+    cluster = Cluster()
+    cluster.inject(0, "pause")
+    cluster.tell("s1", "say lost")
+    cluster.run(5)
+    cluster.inject(1, "kill")
+    cluster.sim.perform(Undo(1))
+    cluster.sim.perform(Undo(0))
+    cluster.inject(2, "pause")
+    cluster.sim.perform(Undo(2))
+    cluster.run(5)
+    assert cluster.said() == []
 
 
 def test_a_discarded_client_is_replaced_and_its_late_responses_are_dropped() -> None:
-    world = World()
-    world.tell("s1", "timer late 5")
-    world.run(3)
-    world.sim.perform(Discard(0))
-    operation = world.tell("s2", "timer done 20")
-    reports = world.run(40)
+    cluster = Cluster()
+    cluster.tell("s1", "timer late 5")
+    cluster.run(3)
+    cluster.sim.perform(Discard(0))
+    operation = cluster.tell("s2", "timer done 20")
+    reports = cluster.run(40)
     assert reports == [Completed(operation, "ok", "late", None)]
-    assert world.sim.logs["c0"][0].startswith("0.007")
+    assert cluster.sim.logs["c0"][0].startswith("0.007")
 
 
 def test_only_the_first_response_counts() -> None:
-    world = World()
-    operation = world.tell("s1", "say one", "say two", "say three")
-    (report,) = world.run(10)
+    cluster = Cluster()
+    operation = cluster.tell("s1", "say one", "say two", "say three")
+    (report,) = cluster.run(10)
     assert isinstance(report, Completed)
     assert report.operation == operation
-    assert len(world.sim.logs["c0"]) == 3
+    assert len(cluster.sim.logs["c0"]) == 3
 
 
 @dataclass(frozen=True)
@@ -133,12 +133,12 @@ class Quiet:
 
 
 def test_a_monitor_reports_its_first_finding_only() -> None:
-    world = World(monitors=(Quiet(),))
-    world.tell("s1", "tell s2 twice")
-    assert world.run(5) == []
-    world.tell("s1", "tell s2 twice", "tell s2 twice")
-    assert world.run(5) == [InvariantBroken("quiet", "twice again", "s2")]
-    assert world.sim.now == 10 * MS
+    cluster = Cluster(monitors=(Quiet(),))
+    cluster.tell("s1", "tell s2 twice")
+    assert cluster.run(5) == []
+    cluster.tell("s1", "tell s2 twice", "tell s2 twice")
+    assert cluster.run(5) == [InvariantBroken("quiet", "twice again", "s2")]
+    assert cluster.sim.now == 10 * MS
 
 
 class Once:
@@ -156,9 +156,9 @@ class Once:
 def test_every_run_begins_with_a_state_of_its_own() -> None:
     once = Once()
     for server, other in (("s1", "s2"), ("s2", "s1")):
-        world = World(monitors=(once,))
-        world.tell(server, f"tell {other} hello")
-        assert world.run(5) == []
+        cluster = Cluster(monitors=(once,))
+        cluster.tell(server, f"tell {other} hello")
+        assert cluster.run(5) == []
     assert once.initial == {}
 
 
@@ -183,9 +183,9 @@ class OnceInSlots(Once):
 
 def test_monitor_state_with_slots_is_copied_for_each_run() -> None:
     for server, other in (("s1", "s2"), ("s2", "s1")):
-        world = World(monitors=(OnceInSlots(),))
-        world.tell(server, f"tell {other} hello")
-        assert world.run(5) == []
+        cluster = Cluster(monitors=(OnceInSlots(),))
+        cluster.tell(server, f"tell {other} hello")
+        assert cluster.run(5) == []
 
 
 def test_opaque_monitor_state_keeps_its_identity() -> None:
@@ -201,6 +201,6 @@ def test_opaque_monitor_state_keeps_its_identity() -> None:
         def observe(self, state: object, event: object, node: Node, node_id: str) -> object:
             return state if state is self.initial else Broken("not mine")
 
-    world = World(monitors=(Opaque(object()), Opaque(Lock())))
-    world.tell("s1", "tell s2 hello")
-    assert world.run(5) == []
+    cluster = Cluster(monitors=(Opaque(object()), Opaque(Lock())))
+    cluster.tell("s1", "tell s2 hello")
+    assert cluster.run(5) == []

@@ -1,4 +1,4 @@
-"""The remote world against real SSH servers: faults, hosts that die, and nothing left behind."""
+"""The remote runtime against real SSH servers: faults, hosts that die, and nothing left behind."""
 
 import os
 import shutil
@@ -34,7 +34,7 @@ from splitbrain.support.units import MILLISECOND, SECOND
 pytestmark = pytest.mark.real_time
 
 CYCLES = int(os.environ.get("SPLITBRAIN_CYCLES", "1"))
-"""How often a world is opened and closed; 50 by hand."""
+"""How often a runtime is opened and closed; 50 by hand."""
 
 PLACE = f"{agent_connection.DIRECTORY_PREFIX}{os.getpid()}-"
 """Where agents of these tests are, as other tests may be running."""
@@ -141,15 +141,17 @@ def test_host_clocks_share_the_runs_time_origin(ssh_hosts: sshd.Hosts) -> None:
 
 @pytest.mark.slow
 @pytest.mark.long
-def test_a_world_leaves_no_process_directory_thread_or_descriptor_behind(ssh_hosts: sshd.Hosts, tmp_path: Path) -> None:
+def test_a_runtime_leaves_no_process_directory_thread_or_descriptor_behind(
+    ssh_hosts: sshd.Hosts, tmp_path: Path
+) -> None:
     test = example(mode="remote", network="nftables", remote=sshd.remote_for(ssh_hosts, 2))
     directories, threads = leftover_directories(), threading.active_count()
     with KIND.open(RuntimeConfig(test, system, deploy(2, None))):
         pass  # so that whatever is opened once has been
     descriptors = sorted(os.listdir("/proc/self/fd"))
     for _ in range(CYCLES):
-        with KIND.open(RuntimeConfig(test, system, deploy(2, None), tmp_path)) as world:
-            driver = Driver(world)
+        with KIND.open(RuntimeConfig(test, system, deploy(2, None), tmp_path)) as runtime:
+            driver = Driver(runtime)
             assert driver.told("look", "s2") == "0:"
             driver.begin("partition", "s1", shape="isolate")
         assert leftover_directories() == directories
@@ -163,8 +165,8 @@ def test_a_world_leaves_no_process_directory_thread_or_descriptor_behind(ssh_hos
 @pytest.mark.long
 def test_a_server_that_ends_by_itself_ends_the_run(ssh_hosts: sshd.Hosts, tmp_path: Path) -> None:
     test = example(mode="remote", remote=sshd.remote_for(ssh_hosts, 2))
-    with KIND.open(RuntimeConfig(test, system, deploy(2, None), tmp_path)) as world:
-        driver = Driver(world)
+    with KIND.open(RuntimeConfig(test, system, deploy(2, None), tmp_path)) as runtime:
+        driver = Driver(runtime)
         assert driver.told("look", "s2") == "0:"
         (victim,) = (
             pid for pid in ssh_hosts.hosts[1].processes() if b"host" in Path(f"/proc/{pid}/cmdline").read_bytes()
@@ -179,8 +181,8 @@ def test_a_server_that_ends_by_itself_ends_the_run(ssh_hosts: sshd.Hosts, tmp_pa
 @pytest.mark.slow
 def test_more_servers_than_hosts_share_them(ssh_hosts: sshd.Hosts) -> None:
     test = example(mode="remote", remote=sshd.remote_for(ssh_hosts, 1))
-    with KIND.open(RuntimeConfig(test, system, deploy(2, None))) as world:
-        driver = Driver(world)
+    with KIND.open(RuntimeConfig(test, system, deploy(2, None))) as runtime:
+        driver = Driver(runtime)
         assert (driver.notes("s1"), driver.notes("s2")) == ((0, ""), (0, ""))
         assert driver.told("pass", "s1", "s2") == "passed by s1"
 
@@ -215,8 +217,8 @@ def test_a_wrong_host_key_is_rejected_unless_checking_is_off(ssh_hosts: sshd.Hos
     with pytest.raises(UsageError, match=f"{one}: its host key does not match {wrong}"):
         KIND.open(RuntimeConfig(test, system, deploy(2, None)))
     test = example(mode="remote", remote=sshd.remote_for(ssh_hosts, 1, known_hosts=str(wrong), check=False))
-    with KIND.open(RuntimeConfig(test, system, deploy(2, None))) as world:
-        assert Driver(world).told("look", "s2") == "0:"
+    with KIND.open(RuntimeConfig(test, system, deploy(2, None))) as runtime:
+        assert Driver(runtime).told("look", "s2") == "0:"
 
 
 @pytest.mark.slow
@@ -229,8 +231,8 @@ def test_nodes_run_on_a_host_behind_a_proxy_command(
     (tmp_path / ".ssh" / "config").write_text(f"ProxyCommand {login} -W %h:%p {bastion.host}")
     monkeypatch.setenv("HOME", str(tmp_path))
     test = example(mode="remote", remote=sshd.remote_for(ssh_hosts, 1))
-    with KIND.open(RuntimeConfig(test, system, deploy(2, None))) as world:
-        assert Driver(world).told("look", "s2") == "0:"
+    with KIND.open(RuntimeConfig(test, system, deploy(2, None))) as runtime:
+        assert Driver(runtime).told("look", "s2") == "0:"
     assert f"from {bastion.address}" in host.sessions.read_text()
 
 
@@ -303,18 +305,18 @@ def test_a_host_that_dies_takes_its_server_with_it_and_the_run_continues(
 ) -> None:
     monkeypatch.setattr(agent_connection, "HEARTBEAT_SECONDS", 0.1)
     test = example(mode="remote", remote=sshd.remote_for(hosts_with_failure))
-    with KIND.open(RuntimeConfig(test, system, deploy(2, None))) as world:
-        assert isinstance(world, LocalRuntime)
-        assert isinstance(world._machines, RemoteMachines)
-        driver = Driver(world)
+    with KIND.open(RuntimeConfig(test, system, deploy(2, None))) as runtime:
+        assert isinstance(runtime, LocalRuntime)
+        assert isinstance(runtime._machines, RemoteMachines)
+        driver = Driver(runtime)
         assert driver.told("look", "s2") == "0:"
         unit = driver.begin("kill", "s2")
         if silently:
-            world._machines.agents[1].idle_timeout = 0.5
+            runtime._machines.agents[1].idle_timeout = 0.5
             hosts_with_failure.hosts[1].unplug()
         else:
             hosts_with_failure.hosts[1].die()
-        driver.world.perform(Undo(unit.fault.unit))
+        driver.runtime.perform(Undo(unit.fault.unit))
         report = driver.until(lambda report: isinstance(report, HostLost))
         assert isinstance(report, HostLost)
         assert report.server == "s2"

@@ -67,7 +67,7 @@ class Liar:
         pass
 
 
-def world(model: FaultModel, machines: type[ThisMachine]) -> LocalRuntime:
+def new_runtime(model: FaultModel, machines: type[ThisMachine]) -> LocalRuntime:
     test = example()
     return LocalRuntime(
         test, deploy(2, None), model, machines=lambda servers, others: machines((*servers, *others), test, None, None)
@@ -94,7 +94,7 @@ def test_a_pickle_from_a_host_only_ends_the_run(tmp_path: Path) -> None:
 
     with (
         pytest.raises(ContractError, match=r"sent an invalid frame .* see .*s[12]\.log"),
-        world(system.fault_model, Lying),
+        new_runtime(system.fault_model, Lying),
     ):
         pass
     assert not made.exists()
@@ -122,10 +122,10 @@ def any_can_be_spared(nodes: Mapping[str, Node], name: str) -> bool:
 @pytest.mark.slow
 def test_full_node_state_is_requested_only_locally() -> None:
     model = replace(system.fault_model, spare=any_can_be_spared)
-    with world(model, ThisMachine) as here:
+    with new_runtime(model, ThisMachine) as here:
         assert Driver(here).begin("kill", "s1").fault.family == "kill"
         assert here.record().warnings == ()
-    with world(model, Elsewhere) as there:
+    with new_runtime(model, Elsewhere) as there:
         unit = Driver(there).begin("kill", "s1")
         assert (unit.fault.family, unit.downgraded) == (
             "pause",

@@ -274,7 +274,7 @@ def test_lines_of_a_different_replay_are_discarded(monkeypatch: pytest.MonkeyPat
 
 @pytest.mark.parametrize(
     "function",
-    ["bench.runtimes.tracer.lines.recorder.Recorder._end_slice", "reports.trace.external.code.annotation.with_code"],
+    ["bench.runtimes.tracer.lines.recorder.Recorder._end_slice", "reports.trace.external.builder.with_code"],
 )
 def test_an_error_leaves_the_report(function: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(f"splitbrain.{function}", lambda *_: 1 / 0)
