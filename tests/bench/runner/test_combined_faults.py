@@ -1,7 +1,7 @@
 """Faults go on during outages, outages follow each other, and the run grows with the system's failover time."""
 
 from collections import Counter
-from itertools import islice, takewhile
+from itertools import takewhile
 
 import pytest
 
@@ -28,15 +28,10 @@ def effects_of(*faults):
     return sorted(result.record.effects, key=lambda each: each.unit), result
 
 
-def seed_with(**wanted):
-    """The first seed whose outline has these values."""
-    outlines = ((seed, plan_of(Test(SLOW, seed=seed)).outline) for seed in range(200))
-    return next(seed for seed, each in outlines if all(getattr(each, name) == wanted[name] for name in wanted))
-
-
-def faults_without_scenarios(count):
-    plans = (plan_of(Test(SLOW, seed=seed)) for seed in range(10 * count))
-    return [*islice((plan.faults for plan in plans if not plan.outline.scenarios), count)]
+def first_with_outline(**wanted):
+    """The first test whose outline has these values. It names its faults, so that no scenarios replace its outages."""
+    tests = (Test(SLOW, seed=seed, faults="partition,kill,away") for seed in range(200))
+    return next(test for test in tests if all(getattr(plan_of(test).outline, name) == wanted[name] for name in wanted))
 
 
 def test_faults_are_triggered_by_outage_events():
@@ -82,7 +77,7 @@ def test_invalid_outage_triggers_are_reported(fault, complaint):
 
 
 def test_each_plan_of_a_slow_system_has_outages_and_many_combine_faults():
-    plans = faults_without_scenarios(40)
+    plans = [plan_of(Test(SLOW, seed=seed, mode="real")).faults for seed in range(40)]  # Scenarios need the simulator.
     for plan in plans:
         validate_schedule(plan, ("s1", "s2", "s3"), "plan")
     assert set(Counter(sum(each.outage for each in plan) for plan in plans)) == {1, 4, 5, 6, 7}
@@ -123,7 +118,7 @@ def test_clocks_jump_as_far_as_the_tolerance_allows():
 
 
 def test_clients_write_again_only_after_the_last_absence():
-    result = run(Test(SLOW, seed=seed_with(outages=4, writes_until=2)))
+    result = run(first_with_outline(outages=4, writes_until=2))
     record, operations = result.record, result.history.operations
     _, second, *_ = (each.unit for each in plan_of(result.test).faults if each.outage)
     since = next(each.stopped for each in record.effects if each.unit == second)

@@ -23,8 +23,10 @@ def test_an_explicit_time_is_used_up():
 
 def test_the_result_names_the_limit_that_ended_the_run():
     assert "limit of --operations 10" in run("exactly_once", faults="none", operations=10).record.sentence
-    (caveat,) = run("exactly_once", faults="none", operations=500, rate=1, time="20s").record.caveats
-    assert caveat.code == "fewer-operations"
+    delay = Fault(family="messages.delay", on="all", at=0, lasts="1h", rate=1, delay="1ms")
+    outage = Fault(family="kill", on="all", at="60s", lasts="1h")
+    caveats = run("exactly_once", operations=500, rate=2, faults=[delay, outage]).record.caveats
+    assert "fewer-operations" in {caveat.code for caveat in caveats}
 
 
 @pytest.mark.parametrize("operations", [60, 100], ids=["other value", "default value"])
