@@ -5,7 +5,7 @@
 
 Each seed runs with partitions, kills and power failures: once with namespaces, and twice under the restrictions of a
 default container (tests/helpers/confine.py). Exits with 1 if the two confined runs differ, if a correct server fails,
-or if any run of c, go or python differs.
+or if the confined runs of c, go or python differ from those with namespaces.
 """
 
 import json
@@ -97,7 +97,7 @@ def report(system: str, samples: dict[str, Sample]) -> bool:
     for name, sample in samples.items():
         reference = "confined" if name == "rerun" else "namespaces"
         identical = sum(map(str.__eq__, sample.event_logs, samples[reference].event_logs, strict=False))
-        if system in SYSTEMS or name == "rerun":
+        if name == "rerun" or (name == "confined" and system in SYSTEMS):
             has_passed &= identical == len(sample.event_logs)
         verdicts = ", ".join(f"{sample.verdicts.count(each)} {each}" for each in sorted(set(sample.verdicts)))
         click.echo(

@@ -76,7 +76,7 @@ def test_a_plan_reproduces_its_run_and_accepts_an_extra_fault(system, seeds, tmp
 def test_a_maelstrom_plan_reproduces_its_run_and_accepts_an_extra_fault(seeds, tmp_path):
     options = {
         "workload": "lin_kv",
-        "world": "simulated",
+        "mode": "simulated",
         "binaries": {"node": PROGRAM},
         "operations": 40,
         "time": "4s",
