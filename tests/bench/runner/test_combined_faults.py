@@ -103,12 +103,16 @@ def test_a_given_time_gets_one_plain_outage():
 
 
 @pytest.mark.slow
-def test_a_database_gets_at_most_one_fault_in_each_outage():
-    plans = [plan_of(Test("etcd", seed=seed)).faults for seed in range(20)]
-    assert any(each.in_outage for plan in plans for each in plan)
-    for plan in plans:
-        assert not any(each.outage and each.in_outage for each in plan)
-        assert sum(each.in_outage for each in plan) <= sum(each.outage for each in plan)
+def test_combined_faults_add_no_outages_for_a_database(monkeypatch):
+    def plans():
+        return [plan_of(Test("etcd", seed=seed)).faults for seed in range(20)]
+
+    combined_plans = plans()
+    monkeypatch.setattr("splitbrain.nemesis.planning.planner.with_combined_faults", lambda faults, *_, **__: faults)
+    plain_plans = plans()
+    assert combined_plans != plain_plans
+    for plain, combined in zip(plain_plans, combined_plans, strict=True):
+        assert [each.family for each in combined if each.outage] == [each.family for each in plain if each.outage]
 
 
 def test_clocks_jump_as_far_as_the_tolerance_allows():

@@ -26,7 +26,8 @@ def walk(system, *scenes, **options):
 
 
 def planned_tests(test, runs, fixed=()):
-    scheduler, tests = Scheduler(test, kinds_of(test), CoverageTable(), fixed), []
+    """The tests of a search that has only random faults and quorum churn."""
+    scheduler, tests = Scheduler(test, ("drawn", "walk"), CoverageTable(), fixed), []
     for number in range(runs):
         tests.append(scheduler.next_test(number, test).test)
         scheduler.learn(number, 1000 if tests[-1].plan else 100, RunCoverage())
@@ -50,9 +51,9 @@ def test_a_search_starts_with_plain_seeds_and_then_adds_churn_of_several_sizes()
     test = Test("paxos", seed=1)
     tests = planned_tests(test, 50)
     assert tests[:7] == [test] * 7
-    assert not any(each.plan and each.plan.walk for each in tests[:20])
+    assert not any(each.plan for each in tests[:20])
     later = tests[20:]
-    assert {each.servers for each in later if each.plan and each.plan.walk} == {3, 4, 5}
+    assert {each.servers for each in later if each.plan} == {3, 4, 5}
     assert test in later
     assert {each.servers for each in planned_tests(test, 30, fixed=["servers"])} == {test.servers}
 
