@@ -5,7 +5,7 @@
 
 Each seed runs with partitions, kills and power failures: once with namespaces, and twice under the restrictions of a
 default container (tests/helpers/confine.py). Exits with 1 if the two confined runs differ, if a correct server fails,
-or if any run of c, go or python differs.
+or if the confined runs of c, go or python differ from those with namespaces.
 """
 
 import json
@@ -52,14 +52,13 @@ class Sample:
 @click.option("--seeds", default=10, show_default=True)
 @click.option("--operations", default=100, show_default=True)
 @click.option("--profile", type=click.Choice(["docker", "pod"]), default="docker", show_default=True)
-@click.option("--old", help="The Python of release 0.8, to compare with it too. All runs then use its planner.")
+@click.option("--old", help="The Python of another release, 0.13 or later, to compare with it too.")
 def main(systems: tuple[str, ...], seeds: int, operations: int, profile: str, old: str | None) -> None:
-    # In release 0.8, `Test` accepts `mode` only by its former name.
     fields = {"mode": "simulated", "faults": "partition,kill,power", "operations": operations, "date": "seeded"}
     confined = [sys.executable, str(CONFINE), profile, sys.executable]
     pythons = {"namespaces": [sys.executable], "confined": confined, "rerun": confined}
     if old:
-        pythons["0.8"], fields["planner"] = [old], 6
+        pythons["other release"] = [old]
     has_passed = True
     with tempfile.TemporaryDirectory() as folder:
         write_templates(folder, old or sys.executable)
@@ -98,7 +97,7 @@ def report(system: str, samples: dict[str, Sample]) -> bool:
     for name, sample in samples.items():
         reference = "confined" if name == "rerun" else "namespaces"
         identical = sum(map(str.__eq__, sample.event_logs, samples[reference].event_logs, strict=False))
-        if system in SYSTEMS or name == "rerun":
+        if name == "rerun" or (name == "confined" and system in SYSTEMS):
             has_passed &= identical == len(sample.event_logs)
         verdicts = ", ".join(f"{sample.verdicts.count(each)} {each}" for each in sorted(set(sample.verdicts)))
         click.echo(

@@ -28,10 +28,10 @@ def effects_of(*faults):
     return sorted(result.record.effects, key=lambda each: each.unit), result
 
 
-def seed_with(**wanted):
-    """The first seed whose outline under the third planner has these values."""
-    outlines = ((seed, plan_of(Test(SLOW, seed=seed, planner=3)).outline) for seed in range(200))
-    return next(seed for seed, each in outlines if all(getattr(each, name) == wanted[name] for name in wanted))
+def first_with_outline(**wanted):
+    """The first test whose outline has these values. It names its faults, so that no scenarios replace its outages."""
+    tests = (Test(SLOW, seed=seed, faults="partition,kill,away") for seed in range(200))
+    return next(test for test in tests if all(getattr(plan_of(test).outline, name) == wanted[name] for name in wanted))
 
 
 def test_faults_are_triggered_by_outage_events():
@@ -77,7 +77,7 @@ def test_invalid_outage_triggers_are_reported(fault, complaint):
 
 
 def test_each_plan_of_a_slow_system_has_outages_and_many_combine_faults():
-    plans = [plan_of(Test(SLOW, seed=seed, planner=3)).faults for seed in range(40)]
+    plans = [plan_of(Test(SLOW, seed=seed, mode="real")).faults for seed in range(40)]  # Scenarios need the simulator.
     for plan in plans:
         validate_schedule(plan, ("s1", "s2", "s3"), "plan")
     assert set(Counter(sum(each.outage for each in plan) for plan in plans)) == {1, 4, 5, 6, 7}
@@ -87,10 +87,8 @@ def test_each_plan_of_a_slow_system_has_outages_and_many_combine_faults():
 
 @pytest.mark.slow
 def test_some_schedules_of_a_slow_system_are_in_slow_motion():
-    def last_start(planner):
-        return max(each.begins for seed in range(40) for each in plan_of(Test(SLOW, seed=seed, planner=planner)).faults)
-
-    assert last_start(2) < 4 * SECOND < 6 * SECOND < last_start(3)
+    slow_motion = next(plan for seed in range(200) if (plan := plan_of(Test(SLOW, seed=seed))).outline.stretch > 2)
+    assert max(each.begins for each in slow_motion.faults) > 6 * SECOND
 
 
 def test_only_named_families_are_put_into_outages():
@@ -105,11 +103,16 @@ def test_a_given_time_gets_one_plain_outage():
 
 
 @pytest.mark.slow
-def test_a_database_gets_as_many_outages_as_from_the_second_planner():
-    for seed in range(20):
-        old, new = (plan_of(Test("etcd", seed=seed, planner=planner)).faults for planner in (2, 3))
-        assert [each.family for each in new if each.outage] == [each.family for each in old if each.outage]
-        assert [each for each in new if not (each.outage or each.in_outage)] == [e for e in old if not e.outage]
+def test_combined_faults_add_no_outages_for_a_database(monkeypatch):
+    def plans():
+        return [plan_of(Test("etcd", seed=seed)).faults for seed in range(20)]
+
+    combined_plans = plans()
+    monkeypatch.setattr("splitbrain.nemesis.planning.planner.with_combined_faults", lambda faults, *_, **__: faults)
+    plain_plans = plans()
+    assert combined_plans != plain_plans
+    for plain, combined in zip(plain_plans, combined_plans, strict=True):
+        assert [each.family for each in combined if each.outage] == [each.family for each in plain if each.outage]
 
 
 def test_clocks_jump_as_far_as_the_tolerance_allows():
@@ -119,7 +122,7 @@ def test_clocks_jump_as_far_as_the_tolerance_allows():
 
 
 def test_clients_write_again_only_after_the_last_absence():
-    result = run(Test(SLOW, seed=seed_with(outages=4, writes_until=2), planner=3))
+    result = run(first_with_outline(outages=4, writes_until=2))
     record, operations = result.record, result.history.operations
     _, second, *_ = (each.unit for each in plan_of(result.test).faults if each.outage)
     since = next(each.stopped for each in record.effects if each.unit == second)
