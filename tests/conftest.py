@@ -143,7 +143,6 @@ def pytest_terminal_summary(terminalreporter: Any) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", "forks: calls os.fork, so it runs in a new interpreter without other threads")
     if config.getoption("tier_report", False):
         config.pluginmanager.register(TierReport())
     # Adopt the orphaned children of killed xdist workers.
