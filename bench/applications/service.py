@@ -17,6 +17,7 @@ from typing import Any, Final, Literal
 from msgspec.structs import replace
 
 from splitbrain.errors import UsageError
+from splitbrain.support.units import SECOND, parse_duration
 from splitbrain.systems.log_patterns import LogPatterns, log_patterns
 
 from ..runtimes.arch.host import host_image_platform
@@ -50,7 +51,6 @@ RESTARTS: Final[Mapping[str, Restart]] = {
 }
 HEALTHCHECK_TIMEOUT_SECONDS: Final = 8.0
 """Seconds that a health check may take."""
-UNIT_SECONDS: Final = {"ns": 1e-9, "us": 1e-6, "µs": 1e-6, "ms": 1e-3, "s": 1, "m": 60, "h": 3600}
 RESERVED_FOLDERS: Final = re.compile(r"/|/dev|/(proc|sys)(/.*)?")
 """The simulator needs its own files there."""
 
@@ -232,11 +232,11 @@ def _restart_policy(keys: ServiceKeys) -> tuple[Restart, bool]:
 
 
 def _seconds(key: str, text: str) -> float:
-    """Parse a Go duration such as `1m30s`."""
-    part = rf"(\d+\.?\d*|\.\d+)({'|'.join(UNIT_SECONDS)})"
-    if not re.fullmatch(f"0|({part})+", text):
+    """Parse a Go duration such as `1m30s`, in which only 0 needs no unit."""
+    length = 0 if text == "0" else parse_duration(text, default_unit="")
+    if length is None:
         raise UsageError(f"{key}: {text!r} is not a valid duration: use a form such as 1m30s")
-    return sum(float(number) * UNIT_SECONDS[unit] for number, unit in re.findall(part, text))
+    return length / SECOND
 
 
 def _parse_command(key: str, command: CommandLine) -> tuple[str, ...] | None:

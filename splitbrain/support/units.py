@@ -2,6 +2,7 @@
 
 import re
 from datetime import timedelta
+from decimal import Context, Decimal
 from numbers import Real
 from typing import Any, Final
 
@@ -9,24 +10,49 @@ from ..errors import UsageError
 
 MILLISECOND: Final = 1_000_000
 SECOND: Final = 1_000_000_000
-UNITS: Final = {"ns": 1, "us": 1000, "ms": MILLISECOND, "s": SECOND, "m": 60 * SECOND, "h": 3600 * SECOND}
+UNITS: Final = {
+    "ns": 1,
+    **dict.fromkeys(("us", "µs", "μs"), 1000),  # with the micro sign, and with the Greek letter
+    "ms": MILLISECOND,
+    "s": SECOND,
+    "m": 60 * SECOND,
+    "h": 3600 * SECOND,
+}
 MIN_DURATION_NS: Final = 10_000
 """Nanoseconds. No response is this fast, so a smaller number was meant as seconds or milliseconds."""
 
 type Duration = str | timedelta | float
 """A time as a user gives it: `"3s"`, a timedelta, or a number."""
 
+_NUMBER: Final = r"\+?(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][-+]?\d\d?)?"
+TERM: Final = re.compile(rf"({_NUMBER})\s*({'|'.join(UNITS)})\s*")
+"""A number and its unit. A duration is the sum of its terms."""
+_DURATION: Final = re.compile(rf"(?:{TERM.pattern})++")
+_EXACT: Final = Context(prec=60, traps=[])
+"""The default context belongs to the user's program, which may have lowered its precision."""
 
-def nanoseconds(text: str) -> int:
-    """A positive length of time such as `20s` or `1m30s`, or 0 for any other text. A bare number means seconds."""
-    return _parsed(text) or 0
+
+def parse_duration(text: str, default_unit: str = "s") -> int | None:
+    """Parse `20s`, `706.648203ms` or `1m30s` into nanoseconds. Return None if the text is invalid or exceeds 64 bits.
+
+    A bare number has the `default_unit`, or is invalid if that is empty.
+    """
+    text = text.strip()
+    if default_unit and re.fullmatch(_NUMBER, text):
+        text += default_unit
+    if not _DURATION.fullmatch(text):
+        return None
+    total = Decimal()
+    for number, unit in TERM.findall(text):
+        total = _EXACT.fma(Decimal(number), UNITS[unit], total)
+    return round(total) if total <= 2**63 - 1 else None
 
 
 def length_of(name: str, duration: object, min_ns: int = MIN_DURATION_NS) -> int:
     """Convert a `Duration` to nanoseconds, the unit of a number. Raises UsageError unless it is 0 or >= `min_ns`."""
     length: Any = duration
     if isinstance(duration, str):
-        length = _parsed(duration)
+        length = parse_duration(duration)
     elif isinstance(duration, timedelta):
         length = duration // timedelta(microseconds=1) * 1000
     is_number = isinstance(length, Real) and not isinstance(length, bool)
@@ -42,19 +68,3 @@ def length_of(name: str, duration: object, min_ns: int = MIN_DURATION_NS) -> int
 def seconds_of(name: str, duration: Any) -> Any:
     """The seconds of a string or a timedelta. A number is seconds already, and is returned as it is."""
     return length_of(name, duration, 0) / SECOND if isinstance(duration, str | timedelta) else duration
-
-
-def _parsed(text: str) -> int | None:
-    """Parse a duration into nanoseconds, or return None if it is invalid."""
-    parts = re.split(r"([hmnsu]+)", text.strip())
-    if len(parts) == 1:
-        parts.append("s")
-    elif parts[-1]:
-        return None  # The last number has no unit, as in `1m30`.
-    else:
-        parts.pop()
-    try:
-        lengths = [float(number) * UNITS[unit] for number, unit in zip(parts[::2], parts[1::2], strict=True)]
-    except ValueError, KeyError:
-        return None
-    return round(sum(lengths)) if min(lengths) >= 0 and sum(lengths) < 2**63 else None

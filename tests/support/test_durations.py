@@ -1,17 +1,20 @@
 """A time is written with its unit, wherever it is given."""
 
+import decimal
 import json
 from datetime import timedelta
 from pathlib import Path
 
+import click
 import msgspec
 import pytest
 
 import splitbrain as sb
 from splitbrain import SECOND, Fault, Test, Trigger, UsageError
+from splitbrain.bench.cli.option_types import byte_count, duration_option
 from splitbrain.nemesis.schedule_file import load_schedule
 from splitbrain.nemesis.schedule_validation import validate_schedule
-from splitbrain.support.units import length_of, nanoseconds
+from splitbrain.support.units import length_of, parse_duration
 
 KILL = {"family": "kill", "on": "leader", "at": "1s", "lasts": "2s"}
 
@@ -37,6 +40,36 @@ def test_budgets_and_guarantees_accept_duration_spellings(given: object) -> None
     assert (model.liveness, model.failover) == (3 * SECOND, 3 * SECOND)
 
 
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        ("706.648203ms", 706_648_203),
+        ("1714564800.123456789s", 1_714_564_800_123_456_789),
+        ("1h 1m1s1ms1µs1ns", 3_661_001_001_001),
+        ("1e-05", 10_000),
+        (".5m", 30 * SECOND),
+        ("0s", 0),
+        (f"{2**63 - 1}ns", 2**63 - 1),
+        (f"{2**63}ns", None),
+    ],
+)
+def test_durations_are_exact(text: str, expected: int | None) -> None:
+    with decimal.localcontext(prec=3):
+        assert parse_duration(text) == expected
+
+
+def test_an_option_that_may_be_zero_refuses_other_text() -> None:
+    command = click.command()(duration_option("--since", help="", may_be_zero=True)(lambda since: since))
+    assert command(["--since", "0"], standalone_mode=False) == 0
+    with pytest.raises(click.BadParameter, match="'5min' is not a duration"):
+        command(["--since", "5min"], standalone_mode=False)
+
+
+@pytest.mark.parametrize("text", ["2G", "2g", "2gb", "2GiB", "2 gib", "2048m", str(2**31)])
+def test_memory_size_spellings_are_equivalent(text: str) -> None:
+    assert byte_count(text) == 2**31
+
+
 def test_a_short_time_with_a_unit_is_not_asked_for_its_unit() -> None:
     with pytest.raises(UsageError, match=r"delay is 1us, which is too short: expected at least 0\.01ms"):
         length_of("delay", "1us")
@@ -46,7 +79,7 @@ def test_a_short_time_with_a_unit_is_not_asked_for_its_unit() -> None:
 def test_other_values_are_refused(given: object) -> None:
     with pytest.raises(UsageError, match=r"time is .*: expected a duration with a unit"):
         length_of("time", given)
-    assert not isinstance(given, str) or nanoseconds(given) == 0
+    assert not isinstance(given, str) or parse_duration(given) is None
 
 
 def test_faults_are_numbered_by_their_position(tmp_path: Path) -> None:

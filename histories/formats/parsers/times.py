@@ -16,6 +16,7 @@ from math import gcd, inf, isfinite, ulp
 from typing import Any, Final
 
 from splitbrain.errors import HistoryError
+from splitbrain.support import units
 from splitbrain.support.units import SECOND
 
 from ..vocabulary import UNITS, known_meaning
@@ -33,8 +34,6 @@ _AMBIGUOUS_DATE: Final = re.compile(r"\d\d?/\d\d?/(?:\d\d){1,2}\b.*")
 ROUNDED: Final = re.compile(r"[0-9][.,][0-9]{1,5}E\+(?:0[6-9]|[1-9][0-9])")
 """The scientific notation that spreadsheets use for a large number in a narrow column."""
 
-_DURATION: Final = re.compile(r"(?:PT)?((?:\d+(?:\.\d+)? ?(?:h|m|s|ms|us|µs|μs|ns))+)", re.IGNORECASE)
-_NS_PER_UNIT: Final = {"h": 3600 * SECOND, "m": 60 * SECOND, "μs": 1000, "µs": 1000, **UNITS}
 _NUMBER: Final = re.compile(r"-?\d{1,19}(?:\.\d+)?")
 
 MIN_MEAN_GAP_NS: Final = 2_000
@@ -45,7 +44,8 @@ def is_time(value: Any) -> bool:
     """Whether the value can be a time."""
     value = _number(value)
     if isinstance(value, str):
-        return any(form.fullmatch(value) for form in (_DATE, ROUNDED, _AMBIGUOUS_DATE, _DURATION))
+        is_date = any(form.fullmatch(value) for form in (_DATE, ROUNDED, _AMBIGUOUS_DATE))
+        return is_date or _with_units(value) is not None
     return isinstance(value, int | float) and not isinstance(value, bool)
 
 
@@ -54,6 +54,11 @@ def _number(value: Any) -> Any:
     if not isinstance(value, str) or not _NUMBER.fullmatch(value):
         return value
     return float(value) if "." in value else int(value)
+
+
+def _with_units(text: str) -> int | None:
+    """Parse a duration such as `1m2.5s`, or ISO 8601's `PT1M2.5S`, into nanoseconds."""
+    return units.parse_duration(text.lower().removeprefix("pt"), default_unit="")
 
 
 def zone_of(time: Any) -> int | None:
@@ -125,7 +130,7 @@ def nanoseconds(time: Any, unit: int) -> int:
     if type(time) is int or (type(time) is float and isfinite(time)):
         time_ns = int(time // 1) * unit + round(time % 1 * unit)
     elif isinstance(time, str):
-        time_ns = duration_ns(time, unit) if _DURATION.fullmatch(time) else _date_ns(time)
+        time_ns = _date_ns(time) if (length := _with_units(time)) is None else length
     else:
         raise HistoryError(f"{time!r} is not a timestamp")
     if not -(2**63) <= time_ns < 2**63:
@@ -137,11 +142,7 @@ def duration_ns(duration: Any, unit: int) -> int:
     """Convert a duration to nanoseconds: a number of units, or a string such as `1m2.5s` or `0:01:02.5`."""
     text = duration.strip() if isinstance(duration, str) else ""
     text = re.sub(r"^(\d+):(\d\d):(\d\d(?:\.\d+)?)$", r"\1h\2m\3s", text) if ":" in text else text
-    if not (parts := _DURATION.fullmatch(text)):
-        return nanoseconds(duration, unit)
-    return sum(
-        round(Decimal(number) * _NS_PER_UNIT[name]) for number, name in re.findall(r"([\d.]+) ?(\D+)", parts[1].lower())
-    )
+    return nanoseconds(duration, unit) if (length := _with_units(text)) is None else length
 
 
 def resolution(times: Collection[Any], unit: int, zeros: int = 1) -> int:
@@ -185,8 +186,8 @@ def _last_digit_ns(time: Any, unit: int) -> int:
     if parts := _DATE.fullmatch(time.strip().upper()):
         # Groups 4 and 5 are the seconds and their fraction.
         return SECOND // 10 ** len(parts[5] or "") if parts[4] else 60 * SECOND
-    *_, (fraction, name) = re.findall(r"\d(?:\.(\d+))? ?([^\d.]+)", time.strip().lower()) or [("", "ns")]
-    return max(_NS_PER_UNIT.get(name, 1) // 10 ** len(fraction), 1)
+    *_, (number, name) = units.TERM.findall(time.lower()) or [("1", "ns")]
+    return max(round(units.UNITS[name] * 10.0 ** int(Decimal(number).as_tuple().exponent)), 1)
 
 
 def _date_ns(text: str) -> int:

@@ -73,7 +73,7 @@ def test_each_test_gets_a_seed_even_without_time(pytester: pytest.Pytester, work
 def test_tests_share_the_time(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(TWO_TESTS)
     pytester.makeconftest(ONE_SECOND_EACH)
-    run(pytester, "--splitbrain-time", "6s", "--tb=no").assert_outcomes(passed=3, failed=3, skipped=14)
+    run(pytester, "--splitbrain-time", "0m6s", "--tb=no").assert_outcomes(passed=3, failed=3, skipped=14)
 
 
 TWO_TESTS = """

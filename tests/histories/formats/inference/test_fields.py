@@ -6,7 +6,7 @@ import pytest
 
 from splitbrain import History, check
 from splitbrain.errors import HistoryError, UsageError
-from splitbrain.histories.formats.parsers.times import duration_ns, nanoseconds, unit_of
+from splitbrain.histories.formats.parsers.times import duration_ns, nanoseconds, resolution, unit_of
 from splitbrain.histories.formats.parsers.variants import without_variants
 from splitbrain.histories.formats.vocabulary import UNITS, known_meaning
 
@@ -158,3 +158,10 @@ def test_lines_without_times_are_enough_for_a_level_that_uses_none(tmp_path):
     assert check(tmp_path / "h.csv", level="causal").validity == "invalid"
     with pytest.raises(HistoryError, match="cannot find a field for the start and end times"):
         check(tmp_path / "h.csv")
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"), [("1m2.25s", 10**7), ("PT2S", 10**9), ("1.5 µs", 100), (".5s", 10**8), ("1e-3s", 10**6)]
+)
+def test_the_last_digit_of_a_duration_is_its_resolution(text: str, expected: int) -> None:
+    assert resolution([text], 1) == expected
