@@ -79,7 +79,7 @@ def test_four_times_the_steps_take_about_four_times_the_work(name):
 
 
 def test_a_search_that_is_out_of_time_confirms_nothing(monkeypatch):
-    monkeypatch.setattr("splitbrain.checkers.transactions.inference.inferred_cycle", lambda *_, **__: ())
+    monkeypatch.setattr("splitbrain.checkers.transactions.verdict.inferred_cycle", lambda *_, **__: ())
     given = transactions_of(serial_history(anomalies(2)["stale read"]))
     tangle = judge(given).levels["strict-serializable"].anomaly
     assert tangle.tangle
