@@ -13,9 +13,16 @@ lazy from zipfile import ZipFile
 from splitbrain.errors import HistoryError
 
 _ZIP_MAGIC: Final = (b"PK\x03\x04", b"PK\x05\x06")
-_COMPRESSION_MAGIC: Final = (b"\x1f\x8b", b"BZh", b"\xfd7zXZ\0")  # gzip, bzip2, xz
+_DECOMPRESSORS: Final = {
+    b"\x1f\x8b": "gzip",
+    b"BZh": "bz2",
+    b"\xfd7zXZ\0": "lzma",
+    b"\x28\xb5\x2f\xfd": "compression.zstd",
+}
 _USTAR: Final = slice(257, 262)
 """The position of the magic bytes in a tar header."""
+HEADER_BYTES: Final = _USTAR.stop
+"""The number of leading bytes that identify an archive or a compressed file."""
 
 _SHEETS: Final = rb"xl/workbook\.(?:xml|bin)|mimetypeapplication/vnd\.oasis\.opendocument\.spread|Index/Document\.iwa"
 _WORKBOOKS: Final = frozenset(("xl/workbook.xml", "xl/workbook.bin", "META-INF/manifest.xml", "Index/Document.iwa"))
@@ -24,6 +31,11 @@ _WORKBOOKS: Final = frozenset(("xl/workbook.xml", "xl/workbook.bin", "META-INF/m
 _MAX_RATIO: Final = 200
 _ALWAYS_ALLOWED_BYTES: Final = 64 << 20
 """A file may expand to 200 times its size, or to 64 MiB. Real histories have compression ratios of 10 to 50."""
+
+
+def decompressor(header: bytes) -> str | None:
+    """Name the standard module that opens a file with these first bytes, if the file is compressed."""
+    return next((module for magic, module in _DECOMPRESSORS.items() if header.startswith(magic)), None)
 
 
 def require_ratio(size: int, packed: int) -> None:
@@ -98,12 +110,12 @@ def _is_archive(path: str) -> bool:
         return False
     try:
         with open(path, "rb") as file:
-            header = file.read(_USTAR.stop)
+            header = file.read(HEADER_BYTES)
     except OSError:
         return False
     if header.startswith(_ZIP_MAGIC) or header[_USTAR] == b"ustar":
         return True
-    if not header.startswith(_COMPRESSION_MAGIC):
+    if not decompressor(header):
         return False
     try:
         return is_tarfile(path)

@@ -136,8 +136,8 @@ def _file_of(path: str | os.PathLike[str]) -> str | os.PathLike[str]:
 def save(history: History, path: str | os.PathLike[str], format: str | None = None) -> None:
     """Write the history to a file in Splitbrain's format, from which `load` returns an equal history.
 
-    With format `jepsen` or an `.edn` suffix, writes EDN for Knossos and Elle, without the warnings. A `.gz`, `.bz2` or
-    `.xz` suffix enables compression. An existing file is replaced only after the write succeeds. Raises
+    With format `jepsen` or an `.edn` suffix, writes EDN for Knossos and Elle, without the warnings. A `.gz`, `.bz2`,
+    `.xz` or `.zst` suffix enables compression. An existing file is replaced only after the write succeeds. Raises
     `RunDirectoryError` if writing fails, `HistoryError` if the history contains something that is not a `Value`, and
     `UsageError` for an unknown format.
     """
@@ -146,20 +146,16 @@ def save(history: History, path: str | os.PathLike[str], format: str | None = No
     if not isinstance(path, str | os.PathLike):
         raise argument_error("save() takes the path of a file", path)
     target = Path(path)
-    pack = _COMPRESSORS.get(target.suffix.lower())
-    format = format or _format_of(target.with_suffix("") if pack else target)
+    compressor = _COMPRESSORS.get(target.suffix.lower())
+    format = format or _format_of(target.with_suffix("") if compressor else target)
     if format not in WRITERS:
         raise UsageError(f"cannot write format {format!r}: the writable formats are {', '.join(WRITERS)}")
     content = resolve(WRITERS[format], __package__)(history)
     try:
-        output_file.write(path, [_compressed(content, *pack) if pack else content])
+        output_file.write(path, [import_module(compressor).compress(content) if compressor else content])
     except (OSError, ValueError) as error:
         reason = error.strerror if isinstance(error, OSError) else None
         raise RunDirectoryError(f"{path}: cannot write the history: {reason or error}") from None
-
-
-def _compressed(content: bytes, module: str, options: Mapping[str, int]) -> bytes:
-    return bytes(import_module(module).compress(content, **options))
 
 
 def _format_of(path: Path) -> str:
@@ -173,8 +169,4 @@ def _format_of(path: Path) -> str:
 _TABLE_SUFFIXES: Final = frozenset(
     (".arrow", ".csv", ".feather", ".parquet", ".pickle", ".pkl", ".tsv", ".xls", ".xlsx")
 )
-_COMPRESSORS: Final[Mapping[str, tuple[str, Mapping[str, int]]]] = {
-    ".gz": ("gzip", {"mtime": 0}),  # Without a timestamp, equal histories give equal files.
-    ".bz2": ("bz2", {}),
-    ".xz": ("lzma", {}),
-}
+_COMPRESSORS: Final = {".gz": "gzip", ".bz2": "bz2", ".xz": "lzma", ".zst": "compression.zstd"}

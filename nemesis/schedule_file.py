@@ -8,6 +8,7 @@ import msgspec
 
 from splitbrain.errors import HistoryError, UsageError
 from splitbrain.histories import files
+from splitbrain.support.encoding import decode
 from splitbrain.support.units import length_of
 
 from .family import FAMILIES
@@ -34,7 +35,7 @@ def load_schedule(path: Path, nodes: Collection[str] | None = None) -> tuple[Fau
     `every` apart. `nodes` are the names that `on` may use, if they are known. Raises UsageError for an invalid fault.
     """
     try:
-        text = files.read(path)
+        text = decode(files.read(path), path)
     except HistoryError as error:
         raise UsageError(
             f"{path}: cannot be read ({error.reason}); expected a JSON file with a list of faults"

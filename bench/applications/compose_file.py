@@ -21,10 +21,10 @@ from typing import Any, Final
 import msgspec
 
 from splitbrain.errors import UsageError
-from splitbrain.support.loading import resolve
+from splitbrain.support.encoding import read_text
 from splitbrain.systems.running.compose import EXTENSION, split_extension
 from splitbrain.systems.running.engine import output_of
-from splitbrain.systems.running.settings import read_text
+lazy from splitbrain.systems.running.description import known_keys
 
 from .compose_merge import documents_in, files_of, merged
 from .keys import ONLY_BY_COMPOSE, Variables, converted
@@ -32,7 +32,6 @@ from .service import Service, environment_of, service_of
 from .setup_errors import WITHOUT_OPTION, SetupErrors
 from .variables import interpolate, read_env_file
 
-CLUSTER_KEYS: Final = "splitbrain.systems.running.description:known_keys"
 PROJECT_NAME: Final = "COMPOSE_PROJECT_NAME"
 TOP_KEYS: Final = ("version", "name", "services", "volumes", "networks", "secrets", "configs", "models")
 
@@ -136,7 +135,7 @@ def _settings_of(data: Mapping[str, Any]) -> Settings:
     """Parse `x-splitbrain`. Keys for running clusters are ignored, and unknown keys are rejected."""
     with at_key(EXTENSION):
         own, others = split_extension(converted(data.get(EXTENSION) or {}, dict[str, Any]))
-        unknown = others.keys() - resolve(CLUSTER_KEYS)() if others else ()
+        unknown = others.keys() - known_keys() if others else ()
         return converted(own | dict.fromkeys(sorted(unknown)), Settings)  # `Settings` raises for the unknown keys.
 
 

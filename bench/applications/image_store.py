@@ -15,6 +15,7 @@ from functools import lru_cache
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
+lazy from compression.zstd import ZstdError
 
 import msgspec
 
@@ -87,7 +88,7 @@ def _cache_folder() -> Path:
 def _archive_errors(what: str) -> Iterator[None]:
     try:
         yield
-    except (*_ARCHIVE_ERRORS, UsageError) as error:
+    except (*_ARCHIVE_ERRORS, ZstdError, UsageError) as error:
         reason = " ".join(str(error).split())[:200]
         raise UsageError(f"{what} cannot be unpacked: {reason}; create the archive with `docker save`") from None
 

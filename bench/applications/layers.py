@@ -7,26 +7,18 @@ import os
 import shutil
 import tarfile
 from pathlib import Path, PurePosixPath
-from tempfile import TemporaryFile
 from typing import IO, Final
-lazy from compression import zstd
 
 from splitbrain.errors import UsageError
 
 WHITEOUT: Final = ".wh."  # The entry `.wh.NAME` deletes NAME of an earlier layer.
 OPAQUE: Final = ".wh..wh..opq"  # This entry deletes all earlier content of its folder.
-ZSTD_MAGIC: Final = b"\x28\xb5\x2f\xfd"
 MAX_SYMLINKS: Final = 40
 """Linux's limit on symbolic links in one path."""
 
 
 def unpack(layer: IO[bytes], root: Path) -> None:
     """Apply a layer to the files in `root`. Owners, devices and setuid bits are left out."""
-    is_zstd = layer.read(len(ZSTD_MAGIC)) == ZSTD_MAGIC
-    layer.seek(0)
-    if is_zstd:
-        _unpack_zstd(layer, root)
-        return
     with tarfile.open(fileobj=layer) as archive:
         members = [(_path_of(member.name), member) for member in archive]
         for path, _ in members:  # Whiteouts hide only what earlier layers have.
@@ -55,16 +47,6 @@ def resolve_in_root(root: Path, path: str | PurePosixPath) -> Path:
         else:
             resolved /= part
     return resolved
-
-
-def _unpack_zstd(layer: IO[bytes], root: Path) -> None:
-    with TemporaryFile(dir=root.parent) as plain, zstd.open(layer) as packed:
-        try:
-            shutil.copyfileobj(packed, plain)
-        except zstd.ZstdError as error:
-            raise UsageError(str(error)) from None
-        plain.seek(0)
-        unpack(plain, root)
 
 
 def _path_of(name: str) -> PurePosixPath:

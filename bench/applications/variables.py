@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from splitbrain.errors import UsageError
+from splitbrain.support.encoding import read_text
 
 # `$$`, `$NAME`, or the start of `${…}`, whose braces may nest.
 _DOLLAR: Final = re.compile(r"\$(?:(?P<dollar>\$)|(?P<name>[A-Za-z_]\w*)|\{)")
@@ -44,10 +45,7 @@ def interpolate(data: Any, variables: Mapping[str, str]) -> Any:
 
 def read_env_file(path: Path, known: Mapping[str, str], *, is_raw: bool = False) -> dict[str, str]:
     """Read a file such as `.env`. Its values may refer to the `known` variables and to earlier lines."""
-    try:
-        text = path.read_text(encoding="utf-8-sig")
-    except (OSError, UnicodeError) as error:
-        raise UsageError(f"{path} cannot be read: {getattr(error, 'strerror', error)}") from None
+    text = read_text(path)
     if is_raw:
         pairs = (line.lstrip().partition("=") for line in text.splitlines() if not line.lstrip().startswith("#"))
         return {name: value if sign else known[name] for name, sign, value in pairs if sign or name in known}

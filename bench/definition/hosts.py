@@ -8,6 +8,7 @@ import msgspec
 
 from splitbrain.errors import HistoryError, UsageError
 from splitbrain.histories import files
+from splitbrain.support.encoding import decode
 
 SSH_PORT: Final = 22
 PYTHON: Final = "python3"
@@ -63,11 +64,9 @@ def parse_host(text: str) -> Host:
 def read_hosts(path: Path) -> tuple[str, ...]:
     """Read one host per line; `#` starts a comment. Raises UsageError if the file is unreadable or invalid."""
     try:
-        lines = files.read(path).decode().splitlines()
+        lines = decode(files.read(path), path).splitlines()
     except HistoryError as error:
         raise UsageError(f"{path}: cannot be read: {error.reason.removeprefix('cannot be read: ')}") from None
-    except UnicodeDecodeError:
-        raise UsageError(f"{path}: cannot be read: it is not UTF-8") from None
     return tuple(_lines(path, lines))
 
 

@@ -7,6 +7,7 @@ from typing import Any, Final
 lazy import tomllib
 
 from splitbrain.errors import UsageError
+from splitbrain.support.encoding import decode
 
 ISOLATED: Final = "--isolated"
 
@@ -51,7 +52,7 @@ def project_table() -> tuple[str, Mapping[str, Any]]:
     except OSError:
         return "", {}
     # The substring test avoids importing and running the TOML parser for a project without this table.
-    return path, _table(path, content) if b"tool.splitbrain" in content else {}
+    return path, _table(path, content) if "tool.splitbrain" in decode(content, path, "replace") else {}
 
 
 def project_root() -> str:
@@ -81,8 +82,8 @@ def changes_tests() -> bool:
 @lru_cache(maxsize=1)
 def _table(path: str, content: bytes) -> Mapping[str, Any]:
     try:
-        table = tomllib.loads(content.decode("utf-8-sig")).get("tool", {}).get("splitbrain", {})
-    except (UnicodeDecodeError, tomllib.TOMLDecodeError) as error:
+        table = tomllib.loads(decode(content, path)).get("tool", {}).get("splitbrain", {})
+    except tomllib.TOMLDecodeError as error:
         raise UsageError(f"{path}: invalid TOML: {error}") from None
     if not isinstance(table, dict):
         raise UsageError(f"{path}: tool.splitbrain must be a table: write [tool.splitbrain] above its keys")

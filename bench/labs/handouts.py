@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from splitbrain.errors import UsageError
+from splitbrain.support.encoding import decode, read_text
 
 from .catalogue import TEMPLATES, Lab
 from .exam import lab_named
@@ -38,7 +39,7 @@ def handout(lab: Lab, folder: Path) -> str:
         for number, case in enumerate(lab.cases, 1)
     ]
     table = ["## Cases", "| | case | points | servers | scenario and requirements |", "|---" * 5 + "|", *rows]
-    task, rules = (file.read_text("utf-8", "replace") for file in (lab.folder / "task.md", TEMPLATES / "rules.md"))
+    task, rules = read_text(lab.folder / "task.md", "replace"), read_text(TEMPLATES / "rules.md")
     for shared in SHARED_SECTIONS:
         task = task.replace(f"{{{shared}}}", (TEMPLATES / f"{shared}.md").read_text("utf-8"))
     option = f" --lab {shlex.quote(os.path.relpath(lab.folder, folder))}" if lab.is_custom else ""
@@ -59,6 +60,6 @@ def lab_of(folder: Path, custom: Lab | None = None) -> Lab:
 def parse_marker(marker: bytes) -> str:
     """The name of the lab in the content of a lab.toml, or ""."""
     try:
-        return str(tomllib.loads(marker.decode("utf-8-sig"))["lab"])
-    except ValueError, KeyError, RecursionError:
+        return str(tomllib.loads(decode(marker, MARKER))["lab"])
+    except UsageError, ValueError, KeyError, RecursionError:
         return ""

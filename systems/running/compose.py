@@ -8,9 +8,9 @@ from pathlib import Path
 from typing import Any, Final
 
 from splitbrain.errors import UsageError
+from splitbrain.support.encoding import read_text
 
 from .engine import Container, Engine
-from .settings import read_text
 
 EXTENSION: Final = "x-splitbrain"
 """The compose file key under which any cluster file key may appear."""

@@ -23,7 +23,8 @@ from urllib.parse import unquote
 import msgspec
 
 from splitbrain.errors import UsageError
-from splitbrain.support.units import SECOND, nanoseconds
+from splitbrain.support.encoding import read_text
+from splitbrain.support.units import SECOND, parse_duration
 
 from ..cluster import Address, Risk, RunningCluster, is_secret, parse_address
 from ..external.catalogue import missing_driver
@@ -36,7 +37,7 @@ from .interpolation import interpolated
 from .names import is_url, public, secrets_of
 from .pods import pinning_options, pod_risk
 from .recipes import ENGINES, commands_of, container_commands, engine_of, filled, remarks_of, tool_of
-from .settings import COMMON, SYNONYMS, read_text, settings_of
+from .settings import COMMON, SYNONYMS, settings_of
 
 DEFAULTS: Final = {"time": 60 * SECOND, "rate": 100}
 WORKLOADS: Final = ("register", "readers", "objects", "set", "bank", "queue", *TRANSACTIONAL, "ranges")
@@ -271,7 +272,7 @@ def _options(options: Mapping[str, object], known: Mapping[str, tuple[str, ...]]
 
 
 def _time(name: str, value: object) -> int:
-    length = nanoseconds(str(value))
+    length = parse_duration(str(value)) or 0
     if length < SECOND:
         raise UsageError(f'{name} is {value!r}: use at least one second, as in "10s"')
     return length

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from splitbrain.errors import UsageError
+from splitbrain.support.encoding import read_text
 
 from ..external.cluster_client import ClusterClient
 
@@ -83,16 +84,6 @@ def tls_context(settings: Mapping[str, str]) -> ssl.SSLContext | None:
         files = ", ".join(f"{name}={settings[name]}" for name in ("ca", "cert", "key") if name in settings)
         raise UsageError(f"{files}: {error.strerror}: use PEM files without a passphrase") from None
     return context
-
-
-def read_text(path: Path) -> str:
-    """Read a UTF-8 file. Raise UsageError on failure."""
-    try:
-        return path.read_text(encoding="utf-8-sig")
-    except OSError as error:
-        raise UsageError(f"{path} cannot be read: {error.strerror}") from None
-    except UnicodeDecodeError:
-        raise UsageError(f"{path} cannot be read: it is not UTF-8") from None
 
 
 def _from_environment(client: ClusterClient) -> dict[str, str]:

@@ -9,15 +9,17 @@ import shutil
 import sys
 import threading
 from collections.abc import Callable
+from compression import zstd
 from pathlib import Path
 
 import pytest
 
-from splitbrain.bench.definition.hosts import read_hosts
+from splitbrain import load, save
 from splitbrain.errors import HistoryError
 from splitbrain.histories import archives
 from splitbrain.histories.files import MAX_FILE_BYTES, read
-from splitbrain.nemesis.schedule_file import load_schedule
+from splitbrain.histories.recognition import may_be_history
+from splitbrain.support.encoding import as_utf8
 
 TEXT = '{"name": "größe"}\n' * 3
 
@@ -27,6 +29,7 @@ FORMS: dict[str, Callable[[bytes], bytes]] = {
     "gzip in two parts": lambda data: gzip.compress(data[:20]) + gzip.compress(data[20:]),
     "bz2": bz2.compress,
     "xz": lzma.compress,
+    "zstd": zstd.compress,
 }
 
 
@@ -39,19 +42,47 @@ def test_any_form_and_encoding(tmp_path: Path, form: str, encoding: str) -> None
     assert TEXT.encode().startswith(read(path, 24))
 
 
-def test_zstd_is_read_or_gets_an_install_hint(tmp_path: Path) -> None:
-    path = tmp_path / "text.zst"
-    path.write_bytes(b"\x28\xb5\x2f\xfd\x20\x03\x19\x00\x00abc")
-    try:
-        assert read(path) == b"abc"
-    except HistoryError as error:
-        assert "pip install backports.zstd" in error.reason  # noqa: PT017  # either is right
+@pytest.mark.parametrize("encoding", ["utf-16", "utf-16-be", "utf-32"])
+def test_a_truncated_last_character_is_dropped(tmp_path: Path, encoding: str) -> None:
+    (tmp_path / "text").write_bytes(TEXT.encode(encoding)[:-1])
+    assert read(tmp_path / "text").decode() == TEXT[:-1]
 
 
-def test_pipes_and_standard_input(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_utf8_is_not_copied() -> None:
+    data = TEXT.encode()
+    assert as_utf8(data, "text") is data
+
+
+def test_a_binary_file_is_no_history(tmp_path: Path) -> None:
+    (path := tmp_path / ".DS_Store").write_bytes(b"\0\0\0\1Bud1\0\0\x10\0")
+    assert not may_be_history(str(path))
+    with pytest.raises(HistoryError, match="DS_Store: not UTF-8 text: save it as UTF-8"):
+        read(path)
+
+
+@pytest.mark.parametrize("kind", ["zip", "tar", "gztar", "zstdtar"])
+@pytest.mark.parametrize("form", ["plain", "zstd"])
+def test_members_of_archives(tmp_path: Path, kind: str, form: str) -> None:
+    (tmp_path / "in").mkdir()
+    (tmp_path / "in" / "h").write_bytes(FORMS[form](TEXT.encode()))
+    assert read(Path(shutil.make_archive(str(tmp_path / "a"), kind, tmp_path / "in"), "h")).decode() == TEXT
+
+
+def test_a_history_is_saved_compressed(tmp_path: Path) -> None:
+    (tmp_path / "in.jsonl").write_text('{"client": 0, "op": "write", "value": 3, "start": 1000, "end": 2000}\n')
+    history = load(tmp_path / "in.jsonl")
+    save(history, tmp_path / "h.jsonl")
+    save(history, tmp_path / "h.jsonl.zst")
+    assert zstd.decompress((tmp_path / "h.jsonl.zst").read_bytes()) == (tmp_path / "h.jsonl").read_bytes()
+    save(history, tmp_path / "h.jsonl.gz")
+    assert (tmp_path / "h.jsonl.gz").read_bytes()[4:8] == bytes(4)  # no timestamp, so equal histories give equal files
+
+
+@pytest.mark.parametrize("form", FORMS)
+def test_pipes_and_standard_input(tmp_path: Path, form: str, monkeypatch: pytest.MonkeyPatch) -> None:
     pipe = tmp_path / "pipe"
     os.mkfifo(pipe)
-    writer = threading.Thread(target=pipe.write_bytes, args=(gzip.compress(TEXT.encode()),))
+    writer = threading.Thread(target=pipe.write_bytes, args=(FORMS[form](TEXT.encode()),))
     writer.start()
     assert read(pipe).decode() == TEXT
     writer.join()
@@ -65,15 +96,6 @@ def test_unreadable_files_are_rejected_with_a_reason(tmp_path: Path) -> None:
     for wrong, why in ((path, "is truncated"), (tmp_path, "a directory"), (tmp_path / "no", "no such file")):
         with pytest.raises(HistoryError, match=why):
             read(wrong)
-
-
-@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
-def test_hosts_and_plans_are_read_the_same_way(tmp_path: Path, encoding: str) -> None:
-    hosts, plan = tmp_path / "lab.hosts", tmp_path / "faults.plan"
-    hosts.write_text("# lab\n10.0.0.1\nroot@b:23\n", encoding=encoding)
-    assert read_hosts(hosts) == ("10.0.0.1", "root@b:23")
-    plan.write_text('[{"family":"kill","on":"s1","at":0,"lasts":100000000}]', encoding=encoding)
-    assert [fault.family for fault in load_schedule(plan)] == ["kill"]
 
 
 @pytest.mark.parametrize("kind", ["gz", "zip", "tar.gz"])

@@ -10,6 +10,7 @@ lazy import json
 import msgspec
 
 from splitbrain.errors import HistoryError
+from splitbrain.support.encoding import NOT_TEXT
 
 from ...operation import Value
 from ...time_limit import with_deadline_checks
@@ -57,7 +58,7 @@ class Source:
                     why = describe_json_error(error, line)
                     # Valid JSON of the wrong shape, or a line with its closing brace, is malformed, not truncated.
                     is_json = isinstance(error, msgspec.ValidationError | RecursionError)
-                    is_whole = is_json or (line.rstrip().endswith(b"}") and why != _NO_TEXT)
+                    is_whole = is_json or (line.rstrip().endswith(b"}") and why != NOT_TEXT)
                     self.reject_record(why, is_truncated=self.number == len(lines) and not is_whole)
 
     def text(self) -> str:
@@ -66,7 +67,7 @@ class Source:
             return self.data.decode()
         except UnicodeDecodeError as error:
             self.number = self.data.count(b"\n", 0, error.start) + 1
-            raise self.error_here(f"{_NO_TEXT}: save it as UTF-8") from None
+            raise self.error_here(NOT_TEXT) from None
 
     def note_spellings(self, texts: Iterable[tuple[str, str]], record: Record) -> None:
         """Save the original text of the current record's cells, where parsing may have lost it."""
@@ -117,7 +118,6 @@ EXAMPLE_RECORD: Final = '{"client": 0, "op": "write", "value": 3, "start": 1000,
 """The record that error messages suggest for a file without operations."""
 
 CUT_OFF: Final = "not JSON: cut off"
-_NO_TEXT: Final = "not UTF-8 text"
 
 _TRUNCATED_TOKEN: Final = r"""(?s)|"(?:[^"\\]++|\\.)*+\\?|t(ru?)?|f(a(ls?)?)?|n(ul?)?|-|\.|(\.\d+)?[eE][+-]?"""
 """Matches the end of JSON that is cut off, which is at most an open string or a part of a word."""
@@ -137,7 +137,7 @@ def describe_json_error(error: Exception, data: bytes) -> str:
         text, _ = utf_8_decode(data, None, False)  # The last character may be truncated.
         json.loads(text)
     except UnicodeDecodeError:
-        return _NO_TEXT
+        return NOT_TEXT
     except UNDECODABLE as found:
         if isinstance(found, json.JSONDecodeError) and re.fullmatch(_TRUNCATED_TOKEN, text[found.pos :].rstrip()):
             return CUT_OFF

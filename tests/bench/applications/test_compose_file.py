@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from splitbrain import Test, UsageError
 from splitbrain.bench.applications import compose_file
 from splitbrain.bench.applications.declare import hashes_of, system_of
-from splitbrain.bench.applications.service import Volume
+from splitbrain.bench.applications.service import Volume, service_of
 from splitbrain.bench.campaign.execution.job import Job
 from splitbrain.bench.campaign.execution.search_jobs import SearchJobs
 from splitbrain.bench.definition import catalogue
@@ -180,13 +180,12 @@ def test_a_project_needs_a_driver_that_can_be_run(project: Path) -> None:
         system_of("compose.yaml", {}, None)
 
 
-@pytest.mark.parametrize(("planner", "value"), [(8, "1"), (7, None)])
 @pytest.mark.parametrize("stages", ["FROM base AS empty\nFROM empty", "FROM base AS App\nENV B=2\nFROM app"])
-def test_settings_pass_through_every_stage(project: Path, stages: str, planner: int, value: str | None) -> None:
+def test_settings_pass_through_every_stage(project: Path, stages: str) -> None:
     dockerfile = f"FROM python AS base\nENV A=1\n{stages}\nCMD serve\n"
     write(project, {"compose.yaml": "services: {app: {build: .}}", "Dockerfile": dockerfile, **DRIVER})
-    system, _ = resolve(Test("compose.yaml", mode="simulated", planner=planner))
-    assert system.database.services["app"].container.environment.get("A") == value
+    system, _ = resolve(Test("compose.yaml", mode="simulated"))
+    assert system.database.services["app"].container.environment.get("A") == "1"
 
 
 def test_the_notes_say_what_differs_from_docker(project: Path) -> None:
@@ -320,3 +319,10 @@ def test_most_default_schedules_have_request_faults(project: Path, checks: str, 
         validate_schedule(plan.faults, None, "plan")
     assert sum(any(each.family == "requests.delay" for each in plan.faults) for plan in plans) == 16
     assert {plan.outline.ends_with_checks for plan in plans} == ends
+
+
+@pytest.mark.parametrize(("text", "seconds"), [("1m30s", 90), ("700ms", 0.7), ("0", 0)])
+def test_durations_are_those_of_go(project: Path, text: str, seconds: float) -> None:
+    assert service_of("app", {"stop_grace_period": text}, {}, project, {}).grace == seconds
+    with pytest.raises(UsageError, match="stop_grace_period: '30' is not a valid duration"):
+        service_of("app", {"stop_grace_period": "30"}, {}, project, {})

@@ -151,22 +151,19 @@ def test_finally_runs_only_if_no_driver_was_cut_short(project: Path, timeout: st
 
 @pytest.mark.long
 @pytest.mark.parametrize(
-    ("ending", "planner", "is_checked"),
+    ("ending", "is_checked"),
     [
-        ("echo it took too long; exit 1", 8, True),
-        ("echo it took too long; exit 1", 7, False),
-        ("missing-program; sleep 15", 8, False),
+        ("echo it took too long; exit 1", True),
+        ("missing-program; sleep 15", False),
     ],
 )
-def test_output_does_not_decide_whether_a_driver_was_aborted(
-    project: Path, ending: str, planner: int, is_checked: bool
-) -> None:
+def test_output_does_not_decide_whether_a_driver_was_aborted(project: Path, ending: str, is_checked: bool) -> None:
     files = {
         "compose.yaml": f"services: {{{IDLE}}}",
         "tests/parallel_driver_p": f"[ $ID != 700003 ] || {{ {ending}; }}",
         "tests/finally_all": "echo ledger differs; false",
     }
-    result = simulated(project, files, timeout="5s", rate=8, planner=planner)
+    result = simulated(project, files, timeout="5s", rate=8)
     assert ("ledger differs" in repr(result.record)) == is_checked
 
 

@@ -4,7 +4,7 @@ import hashlib
 import io
 import json
 import os
-import sys
+from compression import zstd
 from pathlib import Path
 
 import pytest
@@ -91,7 +91,6 @@ def test_an_archive_with_only_an_index_and_zstd_is_found_by_tag_and_digest(
     project: Path, machine: str, chosen: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("platform.machine", lambda: machine)
-    zstd = pytest.importorskip("compression.zstd" if sys.version_info >= (3, 14) else "backports.zstd")
     files: dict[str, str | bytes] = {}
 
     def blob(content: object, **more: object) -> dict[str, object]:
