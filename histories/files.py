@@ -5,12 +5,13 @@ import re
 import stat
 import sys
 from collections.abc import Sequence
+from contextlib import suppress
 from importlib import import_module
 from io import BytesIO, FileIO
 from typing import IO, Final
 
 from splitbrain.errors import HistoryError, UsageError
-from splitbrain.support.encoding import NOT_TEXT, as_utf8
+from splitbrain.support.encoding import as_utf8
 from splitbrain.support.threads import reader_threads
 
 from . import archives, etcd_report
@@ -34,7 +35,7 @@ _COMMENTS: Final = re.compile(rb"(?:[ \t]*(?:#(?![\w.:/]*\s*\{)|//)[^\n]*\n)+(?=
 def read(path: str | os.PathLike[str], size: int = -1) -> bytes:
     """Return the file's text as UTF-8 without a byte-order mark. With `size`, read only about that many bytes.
 
-    Decompresses gzip, bz2, xz and zstd, and reads an etcd report folder as one file. A file of dbcop is not decoded.
+    Decompresses gzip, bz2, xz and zstd, and reads an etcd report folder as one file. A binary file is not decoded.
     Raises `HistoryError`, with the path, if the file cannot be read.
     """
     try:
@@ -113,13 +114,10 @@ def _content(path: str | os.PathLike[str], file: IO[bytes], size: int, archive_s
     data = _read_decompressed(file, size, archive_size)
     if is_bincode(path, data):
         return data
-    try:
-        # The first bytes serve to recognize a history among other files, which may be binary.
-        text = as_utf8(data, path, "strict" if size < 0 else "replace")
-    except UsageError:
-        raise HistoryError(NOT_TEXT) from None
-    comments = _COMMENTS.match(text) if text[:1] in (b"#", b"/") else None
-    return b"\n" * comments[0].count(b"\n") + text[comments.end() :] if comments else text
+    with suppress(UsageError):  # As with invalid UTF-8, the parser reports the bytes that are not text.
+        data = as_utf8(data, path)
+    comments = _COMMENTS.match(data) if data[:1] in (b"#", b"/") else None
+    return b"\n" * comments[0].count(b"\n") + data[comments.end() :] if comments else data
 
 
 def _read_decompressed(file: IO[bytes], size: int, archive_size: int) -> bytes:

@@ -26,11 +26,11 @@ def decode(data: bytes, path: str | os.PathLike[str], errors: str = "strict", *,
         raise UsageError(f"{path}:{line}: {NOT_TEXT}") from None
 
 
-def as_utf8(data: bytes, path: str | os.PathLike[str], errors: str = "strict") -> bytes:
+def as_utf8(data: bytes, path: str | os.PathLike[str]) -> bytes:
     """Like `decode`, for parsers of bytes. The data may be truncated. Plain UTF-8 is neither copied nor validated."""
     if detect_encoding(data).startswith("utf-8"):
         return data.removeprefix(codecs.BOM_UTF8)
-    return decode(data, path, errors, final=False).encode()
+    return decode(data, path, final=False).encode()
 
 
 def read_text(path: str | os.PathLike[str], errors: str = "strict") -> str:

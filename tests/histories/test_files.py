@@ -56,8 +56,8 @@ def test_utf8_is_not_copied() -> None:
 def test_a_binary_file_is_no_history(tmp_path: Path) -> None:
     (path := tmp_path / ".DS_Store").write_bytes(b"\0\0\0\1Bud1\0\0\x10\0")
     assert not may_be_history(str(path))
-    with pytest.raises(HistoryError, match="DS_Store: not UTF-8 text: save it as UTF-8"):
-        read(path)
+    with pytest.raises(HistoryError, match="DS_Store:1: not a text file"):
+        load(path)
 
 
 @pytest.mark.parametrize("kind", ["zip", "tar", "gztar", "zstdtar"])

@@ -249,7 +249,7 @@ def test_a_run_depends_on_programs_that_share_a_name(project: Path) -> None:
 
 def test_only_the_simulator_starts_the_services(project: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     write(project, {"compose.yaml": "services: {app: {build: ., command: x}}", **DRIVER})
-    monkeypatch.setattr("splitbrain.systems.running.description.system_of", lambda name, _: f"the cluster of {name}")
+    monkeypatch.setattr("splitbrain.systems.running.description.system_of", lambda name: f"the cluster of {name}")
     assert catalogue.system("compose.yaml") == "the cluster of compose.yaml"
     assert repr(Test("compose.yaml", mode="simulated", seed=1)) == (
         "Test(system='compose.yaml', workload='tests', seed=1, mode='simulated')"
@@ -323,6 +323,11 @@ def test_most_default_schedules_have_request_faults(project: Path, checks: str, 
 
 @pytest.mark.parametrize(("text", "seconds"), [("1m30s", 90), ("700ms", 0.7), ("0", 0)])
 def test_durations_are_those_of_go(project: Path, text: str, seconds: float) -> None:
-    assert service_of("app", {"stop_grace_period": text}, {}, project, {}).grace == seconds
+    write(project, {"compose.yaml": f"services: {{app: {{image: a, stop_grace_period: '{text}'}}}}"})
+    assert compose_file.read(project / "compose.yaml", {}).services["app"].grace == seconds
+
+
+def test_a_duration_needs_a_unit(project: Path) -> None:
+    app = {"image": "a", "stop_grace_period": "30"}
     with pytest.raises(UsageError, match="stop_grace_period: '30' is not a valid duration"):
-        service_of("app", {"stop_grace_period": "30"}, {}, project, {})
+        service_of("app", app, {"services": {"app": app}}, project, {})
