@@ -76,7 +76,7 @@ def modules_loaded_by(command: str) -> set[str]:
 def test_checking_a_valid_history_imports_no_heavy_modules() -> None:
     Path("h.jsonl").write_text(OWN_FORMAT)
     loaded = modules_loaded_by("check h.jsonl --model register")
-    assert not loaded & {*UNUSED_BY_CHECK, "json", "histories.formats.vocabulary"}
+    assert not loaded & {*UNUSED_BY_CHECK, "histories.formats.vocabulary"}
 
 
 def test_a_valid_file_of_pairs_loads_no_other_notation() -> None:

@@ -49,7 +49,7 @@ def lab(
     groups: dict[str, Group],
     *,
     has_append: bool = True,
-    maxraftstate: int | tuple[str, ...] | None = None,
+    maxraftstate: int | None = None,
     unfinished: Sequence[str] = (),
     **settings: object,
 ) -> System:
@@ -58,8 +58,6 @@ def lab(
     `maxraftstate` is the default snapshot threshold in bytes. Searches also try lower
     ones, unless it is -1, which turns snapshots off.
     """
-    if isinstance(maxraftstate, tuple):  # Declarations of 0.10 list the default first.
-        maxraftstate = int(maxraftstate[0])
     clerk = Process(
         command="{host} -role clerk -number {client} {endpoints}",
         read="get {key}",
