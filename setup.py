@@ -138,7 +138,6 @@ folders = [init.parent for layer in LAYERS for init in sorted((ROOT / layer).rgl
 packages = {
     "splitbrain": "splitbrain",
     "splitbrain.support": "splitbrain/support",
-    "splitbrain.compat": "splitbrain/compat",
 }
 packages |= {package(path): path.relative_to(ROOT).as_posix() for path in folders}
 

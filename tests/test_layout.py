@@ -17,7 +17,7 @@ from splitbrain.support.loading import resolve
 ROOT = Path(__file__).resolve().parents[1]
 LAYERS = ("histories", "checkers", "systems", "nemesis", "reports", "bench")
 ORDERS = {
-    "": ("errors", "support", "compat", *LAYERS),
+    "": ("errors", "support", *LAYERS),
     "reports": ("formatting", "events", "counterexample", "model", "metrics", "terminal", "traffic", "trace", "html"),
     "bench": (
         *("exit_codes", "verdict_guard", "definition", "workloads", "runtimes", "applications", "storage", "checking"),
@@ -98,7 +98,7 @@ These lists may only shrink. Other code asks for a property in systems/traits.py
 RUNTIMES = {"node_simulator", "node_processes", "adapters", "maelstrom", "live_cluster"}
 TEMPLATES = ROOT / "bench" / "templates"
 """What `splitbrain new` writes: code of its users."""
-FOLDERS = [*(ROOT / layer for layer in LAYERS), ROOT / "splitbrain" / "support", ROOT / "splitbrain" / "compat"]
+FOLDERS = [*(ROOT / layer for layer in LAYERS), ROOT / "splitbrain" / "support"]
 MODULES = sorted(path for folder in FOLDERS for path in folder.rglob("*.py") if not path.is_relative_to(TEMPLATES))
 
 

@@ -12,7 +12,6 @@ from splitbrain.checkers.checker import Budget, Checker, model_in
 from splitbrain.checkers.models.model import Model
 from splitbrain.checkers.stats import inconclusive_reason
 from splitbrain.checkers.verdict import Validity, Verdict
-from splitbrain.compat.former_codes import reason_code_of
 from splitbrain.histories.history import History
 from splitbrain.reports.model.reason_codes import CHECKER_ERROR, InconclusiveReason
 lazy from splitbrain.checkers.consistency import grading
@@ -53,8 +52,7 @@ def grade_of(
         if is_cut_short(record):
             interrupted = f"no violation before the run was cut short ({record.sentence})"
         elif record.grade in ("vacuous", "inert") or "overloaded" in record.doubts:
-            code = reason_code_of(record.grade, record.reason_code, record.doubts)
-            reasons.append(InconclusiveReason(record.sentence, code, record.grade))
+            reasons.append(InconclusiveReason(record.sentence, record.reason_code, record.grade))
         elif has_other_checkers and record.grade == "invalid":
             observed = observed or [Observed(of_own_checkers)]
         elif has_other_checkers and record.grade == "unknown":

@@ -4,13 +4,13 @@
 across releases.
 """
 
-from splitbrain.compat.crash_wording import released_wording
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.histories.journal import Journal
 from splitbrain.nemesis.effects import new_effect
 from splitbrain.nemesis.fault import Unit
-from splitbrain.reports.formatting.crash_text import with_fatal_line
+from splitbrain.reports.formatting.crash_text import with_fatal_line, without_first_records
 from splitbrain.reports.formatting.text import encodable
+from splitbrain.reports.model.causes import in_cause_wording
 from splitbrain.reports.model.record import Crash, Finding
 
 from ..runtimes.actions import (
@@ -57,7 +57,7 @@ class IncidentLog:
     def host_lost(self, server: str, reason: str, now: int) -> None:
         reason = encodable(reason)
         self.lost_hosts.append(f"{server} was lost: {reason}")
-        detail = released_wording(reason)
+        detail = in_cause_wording(reason)
         self._journal.write(NemesisEvent(what="lost", time=now, targets=(server,), detail=detail))
 
     def crashed(self, event: Crashed, now: int, run_started_at: int) -> None:
@@ -78,4 +78,5 @@ class IncidentLog:
         )
         self.crashes.append(crash)
         targets = (event.node,) if event.node else ()
-        self._journal.write(NemesisEvent(what="crash", time=time, targets=targets, detail=crash.released_sentence))
+        detail = in_cause_wording(without_first_records(crash.sentence, crash.log))
+        self._journal.write(NemesisEvent(what="crash", time=time, targets=targets, detail=detail))

@@ -16,7 +16,6 @@ from splitbrain.reports.formatting.text import pluralize
 from splitbrain.reports.model.record import EXACT_BUT_FOR_SETS, EXACT_REPLAY, NO_PROMISE, SAME_SEED
 from splitbrain.support import shell
 from splitbrain.support.units import MILLISECOND, SECOND
-from splitbrain.systems.mode_names import to_stored_mode
 
 from ..definition import arguments
 from ..definition.arguments import Option
@@ -214,7 +213,7 @@ def parameter_rows(test: Test, servers: int) -> tuple[tuple[str, str], ...]:
     else:
         rows["faults"] = faults
 
-    rows["world"] = f"{_describe_mode(test)}, {pluralize(servers, 'server')}"
+    rows["mode"] = f"{_describe_mode(test)}, {pluralize(servers, 'server')}"
     if test.options:
         rows["options"] = ", ".join(f"{name}={value}" for name, value in test.options)
     if test.upgrade:
@@ -253,7 +252,7 @@ def _describe_faults(test: Test) -> str:
 
 
 def _describe_mode(test: Test) -> str:
-    text = to_stored_mode(test.mode)
+    text = test.mode
     if test.network != "loopback":
         text += f" in {test.network}" if test.remote is None else f" with {test.network}"
     if test.remote is not None:

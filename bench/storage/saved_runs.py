@@ -10,7 +10,7 @@ from pathlib import Path
 
 import msgspec
 
-from splitbrain.compat import stored_text
+from splitbrain.reports.model.migration import failure_name
 from splitbrain.reports.model.origin import Origin
 from splitbrain.reports.model.run_counts import RunCounts, after_warm_up
 
@@ -77,7 +77,7 @@ def load_saved_run(directory: Path) -> SavedRun | None:
         operations=after_warm_up(results.operations, record.tested),
         # The fact may read "NAME (SYSTEM)", as in "store (tested:system)".
         name=dict(record.facts).get("system", test.system).removesuffix(f" ({test.system})"),
-        failure=(violation.name or stored_text.name_of_run(results.cause)) if violation else "",
+        failure=(violation.name or failure_name(results.cause)) if violation else "",
         origin=results.origin,
         summary=record.summary,
         caveat_count=len(record.caveats),

@@ -1,27 +1,43 @@
 """Loads a checked run from its directory, without its system and without checking it again."""
 
 from collections.abc import Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import msgspec
 
 from splitbrain.checkers.verdict import Dependency, Evidence, Validity, Verdict
-from splitbrain.errors import RunDirectoryError
+from splitbrain.errors import HistoryError, RunDirectoryError
 from splitbrain.histories.operation import Operation
 from splitbrain.histories.store import load
 from splitbrain.histories.value import to_value
 from splitbrain.reports.model.checked_run import CheckedRun
+from splitbrain.reports.model.failure import cause
+from splitbrain.reports.model.record import RunRecord
 from splitbrain.reports.trace.storage import read_trace
 
 from .file_names import HISTORY, RESULTS
-from .run_directory import read_record, read_servers
+from .run_directory import Results, read_record, read_servers
 from .saved_runs import decoded
 
 
 def read_run(directory: Path) -> CheckedRun:
     """Raises RunDirectoryError or HistoryError if the results or the history cannot be read."""
-    record = read_record(directory)
+    run = _checked_run(directory, read_record(directory))
+    return replace(run, servers=read_servers(directory), trace=read_trace(directory))
+
+
+def with_violation(results: Results, directory: Path) -> Results:
+    """Migrate results of format 1, which has only the record and the verdicts. Keep them if the history is lost."""
+    try:
+        run = _checked_run(directory, results.record)
+    except RunDirectoryError, HistoryError:
+        return results
+    return msgspec.structs.replace(results, operations=len(run.history), cause=cause(run), violation=run.violation)
+
+
+def _checked_run(directory: Path, record: RunRecord | None) -> CheckedRun:
     results = decoded(directory / RESULTS, _Results)
     damaged = f"{directory / RESULTS}: missing or damaged: `splitbrain replay` records the run again"
     if record is None or results is None:
@@ -29,10 +45,9 @@ def read_run(directory: Path) -> CheckedRun:
     history = load(directory / HISTORY)
     operations = {operation.index: operation for operation in history.operations}
     try:
-        verdicts = [verdict.restored(operations) for verdict in results.verdicts]
+        return CheckedRun(record, history, [verdict.restored(operations) for verdict in results.verdicts])
     except KeyError, TypeError:
         raise RunDirectoryError(damaged) from None
-    return CheckedRun(record, history, verdicts, read_servers(directory), read_trace(directory))
 
 
 class _Operation(msgspec.Struct):

@@ -23,15 +23,16 @@ from urllib.parse import quote
 
 import msgspec
 
-from splitbrain.compat import stored_text
 from splitbrain.errors import RunDirectoryError
 from splitbrain.reports.formatting.normalize import normalize_message
 from splitbrain.reports.formatting.text import variant
 from splitbrain.reports.html.campaign_page import FailureGroupRow
+from splitbrain.reports.model.causes import inconclusive_name
 from splitbrain.reports.model.origin import Origin
 from splitbrain.systems.mode_names import from_stored_mode
 
 from ..campaign.execution.row import INCONCLUSIVE, ResultRow
+from ..campaign.execution.store import decode_row
 from ..campaign.grouping.signature import FailureSignature, is_known
 from ..campaign.grouping.tally import system_display_name
 from ..campaign.output.stored_groups import saved_example, tracked_group_row
@@ -207,7 +208,7 @@ class Campaign:
             while (line := file.readline()).endswith(b"\n"):
                 self.offset += len(line)
                 with suppress(msgspec.DecodeError, UnicodeError):
-                    self._add(msgspec.json.decode(line, type=ResultRow))
+                    self._add(decode_row(line, ResultRow))
 
     def _add(self, row: ResultRow) -> None:
         kind = GroupKey(row.system, row.variant, row.name, row.grade, row.origin)
@@ -393,7 +394,7 @@ class RunIndex:
                     self._run_cache[folder] = modified_at, load_saved_run(folder)
                 if (run := self._run_cache[folder][1]) is not None:
                     cause = run.cause or ("" if run.exit_code == VALID else normalize_message(run.sentence))
-                    name = run.failure or stored_text.name_of(cause, ())
+                    name = run.failure or inconclusive_name(cause)
                     kind = GroupKey(run.system, variant(run.bug, run.options), name, run.grade, run.origin)
                     entry = Entry(
                         kind, name, run.seed, run.violation or run.sentence, run.operations, run.ended, run.world

@@ -41,7 +41,7 @@ def with_fatal_line(message: str, log: Sequence[str]) -> str:
 
 
 def without_first_records(message: str, log: Sequence[str]) -> str:
-    """Quote only the end of the log, as releases up to 0.12 did. Stored failure groups have that text."""
+    """Quote only the end of the log, as the cause of a crash does."""
     if LATER_LINES not in log:
         return message
     return message.replace(quoted_log(log), quoted_log(log[log.index(LATER_LINES) + 1 :]))

@@ -45,16 +45,14 @@ def status_name(status: str) -> str:
 
 
 def display_facts(facts: Iterable[tuple[str, str]]) -> Iterator[tuple[str, str]]:
-    """Yield a run's parameters for display. The mode is stored as `world`, and the mode `real` as `local`.
+    """Yield a run's parameters for display.
 
     A parameter with several values, such as a database's limits, stores its name only with the first.
     """
     name = ""
     for stored_name, value in facts:
         name = stored_name or name
-        if name == "world":
-            yield "mode", value.replace("local", "real", 1)
-        elif (name, value) == ("faults", "swarm"):
+        if (name, value) == ("faults", "swarm"):
             yield name, "swarm (a random subset of the fault types)"
         else:
             yield name, value

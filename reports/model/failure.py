@@ -18,13 +18,13 @@ from typing import Final, Literal, Protocol
 
 from splitbrain.checkers.models.stale_or_lost import LOST, STALE, UNDECIDED, VANISHED
 from splitbrain.checkers.verdict import Evidence, Validity, Verdict
-from splitbrain.compat import stored_text
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.fault import Effect
 
+from ..formatting.crash_text import without_first_records
 from ..formatting.normalize import normalize_message
-from . import legacy
+from .causes import first_clause, in_cause_wording, origin_of
 from .origin import CRASH, LIVENESS, Origin
 from .pass_rule import permits_pass
 from .record import Crash, Finding, Liveness, RunRecord
@@ -191,9 +191,9 @@ def inner_failures(crashes: Sequence[Crash], findings: Sequence[Finding]) -> Ite
 
 
 def failure_of_crash(crash: Crash) -> Failure:
-    sentence = crash.released_sentence
+    sentence = in_cause_wording(without_first_records(crash.sentence, crash.log))
     message = f"crash: {normalize_message(sentence, (crash.node,))}"
-    origin = crash.origin or legacy.origin_of(message, sentence)
+    origin = crash.origin or origin_of(message, sentence)
     return Failure("crash", origin, crash_name(origin), crash.time, message, crash)
 
 
@@ -242,10 +242,10 @@ def cause(run: Graded) -> str:
     if record.reason_code and not permits_pass(record):  # Their messages make no sense without the file names.
         return f"{record.grade}: {record.reason_code.replace('-', ' ')}"
     if record.grade == "unknown" and "lost-assertions" in record.doubts:
-        return f"unknown: {stored_text.first_clause(record.sentence)}"
+        return f"unknown: {first_clause(record.sentence)}"
     if record.grade == "valid":
         return ""
-    return f"{record.grade}: {normalize_message(stored_text.without_errors(record.sentence))}"
+    return f"{record.grade}: {normalize_message(record.sentence.partition('; errors: ')[0])}"
 
 
 def cause_formerly(run: Graded) -> str:
@@ -276,7 +276,7 @@ def _of_verdict(verdict: Verdict, history: History, ended_at: int) -> Failure:
         findings = verdict.details.get("findings")
         first_finding = findings[0] if isinstance(findings, list) and findings else None
         anomaly = normalize_message(str(first_finding.get("anomaly", ""))) if isinstance(first_finding, dict) else ""
-        reason = anomaly or normalize_message(stored_text.first_clause(verdict.reason))
+        reason = anomaly or normalize_message(first_clause(verdict.reason))
         operation = ""
 
     operations = evidence.operations if evidence else ()
@@ -304,7 +304,7 @@ def _of_finding(finding: Finding) -> Failure:
 
 def _of_liveness(liveness: Liveness, ended_at: int) -> Failure:
     time = ended_at if liveness.since is None else liveness.since
-    message = normalize_message(stored_text.first_clause(liveness.sentence))
+    message = normalize_message(first_clause(liveness.sentence))
     return Failure("liveness", Origin(LIVENESS, liveness.reason), LIVENESS, time, f"liveness: {message}")
 
 

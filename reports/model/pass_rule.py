@@ -3,8 +3,6 @@
 from collections.abc import Mapping
 from typing import Final, Literal, NamedTuple, Protocol
 
-from splitbrain.compat.former_codes import reason_code_of
-
 lazy from .record import Doubt
 
 type Scope = Literal["series", "campaign", "shrunk test"]
@@ -54,7 +52,7 @@ def permits_pass(run: Outcome, scope: Scope = "campaign") -> bool:
     """
     if run.unconfirmed_failure:
         return False
-    return run.grade == "valid" or scope in scopes_of(reason_code_of(run.grade, run.reason_code, run.doubts))
+    return run.grade == "valid" or scope in scopes_of(run.reason_code)
 
 
 def scopes_of(code: str) -> tuple[Scope, ...]:

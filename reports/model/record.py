@@ -5,12 +5,9 @@ from typing import Literal, NamedTuple
 
 import msgspec
 
-from splitbrain.compat import stored_text
-from splitbrain.compat.crash_wording import released_wording
 from splitbrain.nemesis.fault import Effect
 from splitbrain.systems.stores.exchange import Exchange
 
-from ..formatting.crash_text import without_first_records
 from ..formatting.text import pluralize
 from .assertions import Assertion
 from .caveat import Caveat
@@ -68,7 +65,7 @@ class Finding(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     reason: str = ""
     """The `reason` of a `Broken`, or the error of a failed test program."""
     is_ignored: bool = False
-    """Whether `--goal` ignores this invariant. It is recorded only because it helps to explain another failure."""
+    """Whether `--fail-on` ignores this invariant. It is recorded only because it helps to explain another failure."""
     events: tuple[LogLine, ...] = ()
     """The events that servers reported, and that together violate the invariant."""
     stack: tuple[str, ...] = ()
@@ -102,17 +99,12 @@ class Crash(msgspec.Struct, frozen=True, kw_only=True):
     excuse: str = ""
     traceback: tuple[str, ...] = ()
     origin: Origin | None = None
-    """None in runs that releases up to 0.7 stored."""
+    """None if only the `sentence` identifies the crash."""
     server: str = ""
     """The server that failed to restart, for a crash without a `node`."""
     summary: str = ""
     """The sentence without its time, and with only the fatal line of the `log`."""
     log: tuple[str, ...] = ()
-
-    @property
-    def released_sentence(self) -> str:
-        """The sentence in the wording that histories and failure groups store."""
-        return released_wording(without_first_records(self.sentence, self.log))
 
     @property
     def is_exit(self) -> bool:
@@ -192,13 +184,13 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
     ignored: tuple[str, ...] = ()
     """The `warnings` that explain why a failure is ignored. They are always printed."""
     server_count: int = 0
-    """0 in runs that releases up to 0.7 stored."""
+    """0 if it is unknown."""
     reason_code: str = ""
     """Why the run is inconclusive, such as `no-write`. docs/how-to/troubleshooting.md lists the codes."""
     responses: tuple[Exchange, ...] = ()
     """For a declared store, the raw responses of the counterexample, or the response whose meaning is unclear."""
     caveats: tuple[Caveat, ...] = ()
-    """The limits of a pass. Releases up to 0.8 stored them only within `sentence`."""
+    """The limits of a pass."""
     summary: str = ""
     """For a pass, the checkers' result without the counts, `notes` and `caveats` that follow it in `sentence`."""
     notes: tuple[str, ...] = ()
@@ -209,7 +201,7 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
     traceback: tuple[str, ...] = ()
     """The traceback of a checker or model that raised an exception, as for a `Crash`."""
     warmed_at: int = 0
-    """The end of the warm-up. Reports do not count earlier operations. 0 without one, and in releases up to 0.11."""
+    """The end of the warm-up. Reports do not count earlier operations. 0 without one."""
     ignored_errors: tuple[IgnoredError, ...] = ()
     """The servers' uncaught errors that do not count, such as lost connections."""
     required_kinds: tuple[str, ...] | None = None
@@ -251,11 +243,6 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
         ]
 
     @property
-    def servers(self) -> int:
-        """The number of servers; 0 if it is unknown."""
-        return self.server_count or stored_text.server_count(dict(self.facts))
-
-    @property
     def command_label(self) -> str:
         """The words that introduce `command`: `Reproduce`, `Run again`, or a sentence with a caveat."""
         return COMMAND_LABELS.get(self.again, f"This {self.again}")
@@ -266,7 +253,7 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
 
     def size(self, operations: int) -> Size:
         """Return the size of the run, given the number of operations in its history."""
-        return Size(operations, self.faults_begun, self.servers)
+        return Size(operations, self.faults_begun, self.server_count)
 
     def __repr__(self) -> str:
         return f"<RunRecord: {self.grade}, {self.sentence}>"

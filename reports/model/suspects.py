@@ -10,6 +10,7 @@ The function is `read` or `write` for the findings of read_committed.py (`_steps
 `scan` in the isolation checker's counterexamples (`one_key_of`).
 """
 
+import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace as replace_data
 from typing import Any, Final, cast
@@ -18,7 +19,6 @@ from msgspec.structs import replace
 
 from splitbrain.checkers.data_types.queues import leaves_empty
 from splitbrain.checkers.verdict import Evidence, Validity, Verdict
-from splitbrain.compat import stored_text
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
@@ -38,7 +38,9 @@ def named_operations(verdicts: Sequence[Verdict], history: History) -> Iterator[
 
 def _evidence_of_findings(verdict: Verdict, history: History) -> Iterator[Evidence]:
     """Yield an `Evidence` for each of the first findings. By default, the operation that ended last is the culprit."""
-    findings = verdict.details.get("findings") or stored_text.findings_in(verdict.reason)
+    # A user's checker may have no findings, and name operations only in its reason.
+    named = [{"operations": [int(index)]} for index in re.findall(r"\boperation (\d+)\b", verdict.reason)]
+    findings = verdict.details.get("findings") or named
     if not isinstance(findings, Sequence):
         return
     by_index = {operation.index: operation for operation in history.operations}

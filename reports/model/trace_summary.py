@@ -17,7 +17,7 @@ MAX_MAIN_ROWS: Final = 14
 
 
 class KeyEventRow(msgspec.Struct, frozen=True, kw_only=True):
-    """The row of one key event, at a time (nanoseconds) and a node. Releases up to 0.7 stored only a sentence.
+    """The row of one key event, at a time (nanoseconds) and a node. It may have only a `text`.
 
     `position` is the event's id in the trace, and `faults` has the id of its fault. `repeats` is the index of an
     operation that takes effect again here.
@@ -122,16 +122,8 @@ class TraceSummary(msgspec.Struct, frozen=True, kw_only=True):
     stuck_operation: tuple[tuple[str, str], ...] = ()
 
     @property
-    def rows(self) -> list[TableRow]:
-        """The rows of the table. Releases up to 0.8 stored only `sentences`."""
-        if self.table:
-            return list(self.table)
-        best_first = sorted(self.sentences, key=lambda step: (not step.is_failure, step.rank, -step.time))
-        return [_stored_row(step, is_minor=step in best_first[MAX_MAIN_ROWS:]) for step in self.sentences]
-
-    @property
     def main_rows(self) -> list[TableRow]:
-        return [row for row in self.rows if not row.is_minor]
+        return [row for row in self.table if not row.is_minor]
 
     @property
     def turning(self) -> int:
@@ -141,9 +133,3 @@ class TraceSummary(msgspec.Struct, frozen=True, kw_only=True):
         time = min((row.time for row in self.sentences if row.time >= self.lost), default=self.lost)
         number = sum(row.time <= time for row in self.sentences)
         return number if 1 < number < len(self.sentences) else 0  # The first or last event would not be informative.
-
-
-def _stored_row(step: KeyEventRow, *, is_minor: bool) -> TableRow:
-    nodes, label, detail, effect = step.as_row
-    cells = Cells(nodes, label, note=detail, effects=(effect,) if effect else ())
-    return TableRow(time=step.time, cells=cells, is_failure=step.is_failure, is_minor=is_minor)

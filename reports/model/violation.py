@@ -9,7 +9,6 @@ import msgspec
 from splitbrain.checkers.anomaly_names import anomaly_name
 from splitbrain.checkers.models.stale_or_lost import VANISHED
 from splitbrain.checkers.verdict import Evidence, Verdict
-from splitbrain.compat import stored_text
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
 
@@ -60,14 +59,13 @@ class Violation(msgspec.Struct, frozen=True, kw_only=True):
     name: str = ""
     """The name of the run's failure in all outputs. A crash or an invariant behind a wrong response provides it."""
     summary: str = ""
-    """The stored `title`. Releases up to 0.8 stored none."""
     log: tuple[str, ...] = ()
     """The last lines that a crashed server logged, if there are several."""
 
     @property
     def title(self) -> str:
         """A self-contained version of `sentence`, without times."""
-        return self.summary or stored_text.violation_title(self.sentence)
+        return self.summary or self.sentence
 
     @property
     def label(self) -> str:

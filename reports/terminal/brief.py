@@ -39,7 +39,7 @@ def failure_name(violation: Violation) -> str:
 
 def pass_lines(record: RunRecord, operations: int) -> list[Line]:
     """Return the verdict of a valid run, what it tested, and its caveats."""
-    if not record.summary or record.tested is None:  # Releases up to 0.8 stored only one long sentence.
+    if not record.summary or record.tested is None:
         return [headline(record)]
     facts = [record.tested.summary]
     if unsuccessful := after_warm_up(operations, record.tested) - record.tested.succeeded_after_warm_up:
@@ -55,7 +55,7 @@ def pass_lines(record: RunRecord, operations: int) -> list[Line]:
 
 def quiet_pass_line(record: RunRecord) -> Line:
     """Return the verdict of a valid run in one line: without its counts, but with everything that limits it."""
-    if not record.summary:  # Releases up to 0.8 stored only one long sentence.
+    if not record.summary:
         return headline(record)
     text = "; ".join((record.summary, *record.notes, *(caveat.text for caveat in record.caveats)))
     return Line(f"{verdict_label(record.grade)}  {text}", "good", verdict=True)

@@ -154,7 +154,7 @@ def state_lines(summary: TraceSummary, width: int = WIDTH) -> Iterator[Line]:
 
 
 def conclusion_lines(summary: TraceSummary) -> list[Line]:
-    """Return the labelled conclusions. Releases up to 0.7 stored only a note."""
+    """Return the labelled conclusions, or else the note."""
     texts = [f"{label}: {value}" for label, value in summary.conclusions] or [summary.note]
     return [Line(truncate_text(text, 1_000)) for text in texts if text]
 

@@ -121,7 +121,7 @@ def key_event_lines(record: RunRecord, width: int) -> Iterator[Line]:
     """Yield the table of key events, and the conclusions."""
     if record.story is not None:
         yield from (Line(""), *stuck_lines(record.story), Line("Key events:", "strong"))
-        yield from table_lines(record.story.rows, record.started_at, width)
+        yield from table_lines(record.story.table, record.started_at, width)
         yield from state_lines(record.story, width)
         yield from conclusion_lines(record.story)
         yield from raw_response_lines(record)
@@ -135,7 +135,7 @@ def raw_response_lines(record: RunRecord, *, is_brief: bool = False) -> Iterator
 
 
 def event_lines(record: RunRecord) -> Iterator[Line]:
-    """Yield the events in `results.json`, for a run without a stored trace, as from releases up to 0.7."""
+    """Yield the events in `results.json`, for a run without a stored trace."""
     trace_summary = record.story
     clock = TimeFormat(record.started_at, 4)
     if trace_summary is None or not trace_summary.events:

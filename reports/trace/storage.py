@@ -18,7 +18,7 @@ def trace_bytes(trace: Trace) -> bytes:
 
 
 def read_trace(directory: Path) -> Trace | None:
-    """Load a run's trace. Return None if it is unreadable or missing, as for passing runs and releases up to 0.7."""
+    """Load a run's trace. Return None if it is unreadable or missing, as for passing runs."""
     try:
         trace = msgspec.json.decode(gzip.decompress((directory / TRACE).read_bytes()), type=Trace)
     except OSError, EOFError, zlib.error, msgspec.DecodeError:

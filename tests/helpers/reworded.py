@@ -24,7 +24,7 @@ class Reword(ast.NodeTransformer):
 
 
 def get_code(loader: SourceFileLoader, name: str, unchanged=SourceFileLoader.get_code):
-    if not name.startswith("splitbrain.") or name == "splitbrain.compat.stored_text":
+    if not name.startswith("splitbrain.") or name.endswith((".model.causes", ".model.migration")):
         return unchanged(loader, name)
     return compile(Reword().visit(ast.parse(loader.get_data(loader.path))), loader.path, "exec")
 

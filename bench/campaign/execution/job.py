@@ -22,7 +22,6 @@ import msgspec
 from msgspec.structs import asdict, replace
 
 from splitbrain.checkers.checker import Budget
-from splitbrain.compat.crash_wording import released_wording
 from splitbrain.errors import ContractError
 from splitbrain.nemesis.fault import Effect
 from splitbrain.nemesis.fault_kinds import kinds_of
@@ -31,6 +30,7 @@ from splitbrain.reports.formatting.normalize import normalize_message
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.handlers import HandlerCoverage
 from splitbrain.reports.metrics.search_cost import SearchCost
+from splitbrain.reports.model.causes import in_cause_wording
 from splitbrain.reports.model.failure import (
     cause,
     cause_formerly,
@@ -461,8 +461,7 @@ def row_without_result(job: Job, grade: str, sentence: str) -> ResultRow:
         servers=test.servers,
         seed=test.seed,
         grade=grade,
-        # Stored campaigns and `known` patterns match this text, so it keeps the wording of earlier releases.
-        cause=f"{grade}: {normalize_message(released_wording(sentence))}",
+        cause=f"{grade}: {normalize_message(in_cause_wording(sentence))}",
         sentence=sentence,
         command=command(test),
         plan=test.plan,

@@ -5,7 +5,6 @@ from typing import Final, Literal, Self
 import msgspec
 from msgspec.structs import asdict, replace
 
-from splitbrain.compat import stored_text
 from splitbrain.nemesis.cluster.suspension_points import STALL
 from splitbrain.nemesis.fault_kinds import FAULT_KINDS
 from splitbrain.nemesis.injection.point_kinds import kind_of
@@ -15,6 +14,7 @@ from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.handlers import HandlerCoverage
 from splitbrain.reports.metrics.search_cost import SearchCost
 from splitbrain.reports.model.assertions import Assertion
+from splitbrain.reports.model.causes import inconclusive_name
 from splitbrain.reports.model.caveat import Caveat
 from splitbrain.reports.model.failure import Failure
 from splitbrain.reports.model.origin import Origin
@@ -140,7 +140,7 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
     others: tuple[RerunRow, ...] | msgspec.UnsetType = msgspec.UNSET
     effort: SearchCost | msgspec.UnsetType = msgspec.UNSET
     origin: Origin | None = None
-    """None if the run has not failed, or a release up to 0.7 stored the row. Then the next three are empty too."""
+    """None if the run has not failed, or if only its `cause` identifies the failure."""
     failure: str = ""
     failed_operation: str = ""
     failed_at: int | None = None
@@ -219,7 +219,7 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def name(self) -> str:
         """The name of its failure, or the reason why it has no verdict."""
-        return self.failure or stored_text.name_of(self.cause, self.found_by)
+        return self.failure or inconclusive_name(self.cause)
 
     @property
     def group_origin(self) -> Origin | None:

@@ -21,9 +21,10 @@ from typing import IO
 
 import msgspec
 
-from splitbrain.compat import stored_text
 from splitbrain.errors import RunDirectoryError
 from splitbrain.reports.events.files import as_json
+from splitbrain.reports.model import migration
+from splitbrain.reports.model.causes import operation_of
 from splitbrain.support import output_file
 from splitbrain.support.file_lock import try_lock
 
@@ -41,7 +42,7 @@ class CampaignMetadata(Labels, frozen=True, kw_only=True):
     plan: CampaignPlan
     provenance: Mapping[str, Provenance]
     loaded_sizes: ResultSizes | None = None
-    """The progress of the earlier campaign runs when this one started. Not stored up to release 0.10."""
+    """The progress of the earlier campaign runs when this one started, if it is known."""
 
 
 class RowWriter:
@@ -146,22 +147,24 @@ def read_reruns(directory: Path) -> Iterator[RerunRow]:
     return _read(directory / RERUNS, RerunRow)
 
 
-def _with_legacy_doubts[R: ResultRow](row: R) -> R:
-    """Recover `doubts` and `ignored` from the messages of a row that was stored before those fields existed."""
-    if row.doubts or row.ignored:
-        return row
-    return msgspec.structs.replace(row, **stored_text.states_of(row.sentence, row.run_warnings))
+def decode_row[R: ResultRow](line: bytes, kind: type[R]) -> R:
+    """Decode a line that any release has stored. Raises msgspec.DecodeError."""
+    row = msgspec.json.decode(line, type=kind)
+    fields = migration.outcome_fields(row, row.run_warnings)
+    if row.found_by and not row.failure:  # Up to 0.7, only the cause described a failure.
+        fields["failure"] = migration.failure_name(row.cause, row.found_by)
+        fields["failed_operation"] = operation_of(row.cause)
+    return msgspec.structs.replace(row, **fields)
 
 
 def _read[R: ResultRow](path: Path, kind: type[R]) -> Iterator[R]:
-    decode = msgspec.json.Decoder(kind).decode
     try:
         with open(path, "rb") as file:
             for number, line in enumerate(file, 1):
                 if not line.endswith(b"\n"):
                     return
                 try:
-                    yield _with_legacy_doubts(decode(line))
+                    yield decode_row(line, kind)
                 except msgspec.DecodeError as error:
                     raise RunDirectoryError(
                         f"{path}: line {number} is not a valid result: {error}: remove it"

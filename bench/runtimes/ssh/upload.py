@@ -20,7 +20,7 @@ from ..bundle import Bundle, bundle_of
 from .agent import LIBRARY_FOLDER
 
 PACKAGE: Final = __package__.partition(".")[0]
-SUBPACKAGES: Final = ("support", "compat", "histories", "checkers", "systems", "nemesis", "bench", "reports")
+SUBPACKAGES: Final = ("support", "histories", "checkers", "systems", "nemesis", "bench", "reports")
 LIBRARIES: Final = ("cloudpickle", "h11", "msgspec", "tblib")
 """The dependencies that Splitbrain imports on a host. Only msgspec is compiled, so the agent checks that it loads."""
 

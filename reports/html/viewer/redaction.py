@@ -42,7 +42,7 @@ SHARED_FIELDS: Final[dict[type, str]] = {
     FileCall: "call path new_path offset size lost interrupted",
 }
 # The keys of `RunRecord.facts` (test parameters) and of `Verdict.details` that are copied.
-SHARED_FACTS: Final = ("system", "bug", "workload", "seed", "servers", "clients", "world")
+SHARED_FACTS: Final = ("system", "bug", "workload", "seed", "servers", "clients", "mode")
 SHARED_DETAILS: Final = ("findings", "levels", "model", "witness", "by_key")
 EVENTS_WITH_SHARED_TEXT: Final = ("invoke", "complete", "timer", "fault", "heal", "role", "disconnect")
 

@@ -17,8 +17,6 @@ ALLOWED_MODULES = {
     "splitbrain.bench.testing",
     "splitbrain.bench.testing.pytest_plugin",
     "splitbrain.bench.testing.seeds",
-    "splitbrain.compat",
-    "splitbrain.compat.module_aliases",  # for the former entry point
     "splitbrain.errors",
     "splitbrain.support",
     "splitbrain.support.module_path",

@@ -1,7 +1,7 @@
 import pytest
 
-from splitbrain.compat.crash_wording import released_wording
 from splitbrain.reports.formatting.crash_text import with_fatal_line
+from splitbrain.reports.model.causes import in_cause_wording
 from splitbrain.reports.model.violation import Violation
 from splitbrain.reports.terminal.verbose import violation_lines
 
@@ -36,8 +36,8 @@ def test_the_verdict_quotes_the_fatal_line(lines, fatal):
         ("s1: OSError: the child exited unexpectedly", "s1: OSError: the child exited unexpectedly"),
     ],
 )
-def test_histories_and_causes_keep_the_released_wording(current, released):
-    assert released_wording(current) == released
+def test_causes_keep_their_wording(current, released):
+    assert in_cause_wording(current) == released
 
 
 def test_a_traceback_keeps_its_lines():
