@@ -36,10 +36,10 @@ from .execution.plan import CampaignPlan
 from .execution.pool import Limits, Pool
 from .execution.search_jobs import SearchJobs
 from .execution.store import CampaignMetadata, RowWriter, create, read_inputs, read_metadata
-from .grouping.examples import ExampleSaver
+from .grouping.examples import ExampleSaver, example_directory
 from .grouping.tally import Tally
 from .output import terminal
-from .output.page import overview, redirect_to
+from .output.page import ReportLinks, describe_versions, overview, redirect_to, report_url
 from .screen import Screen
 from .session import CampaignSession
 from .tracking.campaign_run import CampaignRun
@@ -150,8 +150,9 @@ def run_campaign(settings: CampaignSettings, console: CampaignConsole) -> Campai
         tally.outlook = search.outlook()
         console.show_summary(triage)
         time_summary = terminal.time_spent(session.seconds, session.saving_seconds)
+        links = ReportLinks(partial(example_directory, directory, plan), partial(report_url, directory))
         page_content = partial(
-            overview, directory, plan, triage, time_summary, _describe_versions(metadata), session.shrink_note
+            overview, directory, plan, triage, time_summary, describe_versions(metadata), session.shrink_note, links
         )
         has_report = console.write_file(directory / PAGE, lambda: render_overview(page_content()))
         if has_report:
@@ -257,11 +258,5 @@ def _require_resumable(directory: Path, current: CampaignMetadata) -> None:
 
 
 def _comparable_jobs(plan: CampaignPlan) -> list[Job]:
-    """Return the jobs without their date, which advances, and `fixed`, which earlier releases did not store."""
+    """Return the jobs without their date, which advances, and without `fixed`."""
     return [replace(job, fixed=(), test=replace(job.test, date=SEEDED)) for job in plan.tests]
-
-
-def _describe_versions(metadata: CampaignMetadata) -> str:
-    provenance = next(iter(metadata.provenance.values()))
-    commit = "".join(f", {name} commit {commit}" for name, commit in provenance.commits.items())
-    return f"Splitbrain {provenance.splitbrain}, Python {provenance.python}{commit}"

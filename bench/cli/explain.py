@@ -1,16 +1,7 @@
-"""`splitbrain explain` prints a saved run, and shrinks it if it can. `run --until-failure` uses `explain_run` too.
-
-For example, a campaign has saved a failure with 200 operations. `explain` prints its verdict, reruns it to verify
-that it reproduces, shrinks it to 3 operations, and explains that run. The shrunk run is saved in a subfolder for the
-next `explain`.
-
-`Results` is the summary on disk, and `RunResult` a complete run in memory. A record's `event_log` is a hash of all
-events, so equal hashes mean identical runs. `catalogue.may_load()` is false if the run's code is outside the current
-project: then nothing is imported or rerun (foreign_runs.py).
-"""
+"""`splitbrain explain` prints a saved run from its files alone. It never imports or reruns the tested system."""
 
 import dataclasses
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -18,15 +9,14 @@ from typing import Final
 import click
 from msgspec.structs import replace
 
-from splitbrain.checkers.checker import budget_of
-from splitbrain.errors import RunDirectoryError, SplitbrainError, UsageError
-from splitbrain.histories.store import load
+from splitbrain.errors import RunDirectoryError, UsageError
 from splitbrain.reports.events.schema import Function, Trace
-from splitbrain.reports.formatting.labels import display_facts, group_name, verdict_name
-from splitbrain.reports.formatting.text import pluralize, printable
+from splitbrain.reports.formatting.labels import display_facts, group_name
+from splitbrain.reports.formatting.text import pluralize
 from splitbrain.reports.model.reason_codes import REFUSED_MOVE
-from splitbrain.reports.model.record import EXACT_REPLAY, NO_PROMISE, RunRecord
-from splitbrain.reports.terminal.brief import verdict_line
+from splitbrain.reports.model.record import NO_PROMISE, RunRecord
+from splitbrain.reports.model.signal_crash import has_replayable_signal
+from splitbrain.reports.terminal.brief import command_line
 from splitbrain.reports.terminal.event_table import conclusion_lines, state_lines, stuck_lines
 from splitbrain.reports.terminal.line import Line
 from splitbrain.reports.terminal.verbose import (
@@ -42,53 +32,31 @@ from splitbrain.reports.terminal.verbose import (
 )
 from splitbrain.reports.trace.listing import Filter, listing
 from splitbrain.reports.trace.storage import read_trace
-from splitbrain.support.units import MILLISECOND
 
-from ..checking.stages import check_in_stages
 from ..definition import catalogue
 from ..definition.recorded_walk import is_reduced
 from ..definition.test import Test
-from ..diagnosis.divergence import RunObservation, divergence
 from ..exit_codes import INVALID, exit_code_for
-from ..pipeline.run import RunResult
-from ..pipeline.run_writer import results_of
-from ..runner.preparation import provenance_of, resolve
 from ..runner.replay_command import replay_command
-from ..runtimes.provenance import differences, host_changes
-from ..runtimes.registry import runtime_kind_for
 from ..secondary_failures import saved_secondary_failures
 from ..shrinking.checkpoint import read_checkpoint
-from ..storage.file_names import HISTORY, REPORT, RESULTS, SHRUNK_DIR
-from ..storage.run_directory import Results, read_cost, read_results, with_saved_key_events
-from ..time_budget import OutOfTime, TimeBudget
-from ..verdict_guard import VerdictGuard
-from .common_options import runs_dir, shrinking
-from .debug_hint import debug_hint
-from .foreign_runs import inspecting
+from ..storage.file_names import REPORT, RESULTS, SHRUNK_DIR
+from ..storage.run_directory import Results, read_recorded, read_results
+from ..storage.stored_run import read_event_log
+from .common_options import runs_dir
 from .help import Command
-from .jobs import jobs_option
 from .json_output import Output, json_option, run_document
 from .option_types import duration_option
 from .recorded_runs import (
     architecture_problem,
-    load_stored_test,
-    rerun_saved,
-    use_recorded_isolation,
-    with_current_command,
 )
 from .run_argument import choose_run
-from .run_output import advice_lines, brief, explain_hint, shrink_hint, shrink_with_notes
-from .simulator_hint import simulator_hint
-from .stale_read_hint import stale_read_hint
-from .terminal import display_path, reporter, show, table_width
+from .run_output import advice_lines, brief, explain_hint, trace_hint
+from .terminal import display_path, show, table_width
 from .verbosity import verbosity, verbosity_options
-lazy from .missing_trace import record_trace
 
 # The default filter, which selects only the events that explain the failure.
 KEY_EVENTS: Final = Filter()
-
-MIN_SHRINK_RUNS: Final = 1.5
-"""The minimum cost of shrinking, in runs: one rerun, one short shrink attempt, and a rerun of that attempt."""
 
 
 @click.command(
@@ -105,8 +73,10 @@ MIN_SHRINK_RUNS: Final = 1.5
 @click.option("--key", "keys", multiple=True, metavar="KEY", help="List only events with this key. Can be repeated.")
 @duration_option("--since", help="List only events from this time on, such as 120ms.", may_be_zero=True)
 @duration_option("--until", help="List only events up to this time.", may_be_zero=True)
-@shrinking
-@jobs_option()
+# Command lines that follow the manual of 0.13 pass these options, which have no effect.
+@click.option("--shrink/--no-shrink", hidden=True, expose_value=False)
+@click.option("--shrink-time", hidden=True, expose_value=False)
+@click.option("-j", "--jobs", hidden=True, expose_value=False)
 @runs_dir
 @verbosity_options
 @json_option
@@ -117,158 +87,77 @@ def command(
     keys: tuple[str, ...],
     since: int | None,
     until: int | None,
-    shrink_seconds: float,
     runs_dir: Path,
 ) -> Output:
     """Explain why RUN failed: the violation, the required faults, the key events, and the code that they ran.
 
     RUN is a run directory, a run id or a prefix of one, a campaign, or `latest`. The default is the latest failure.
-    A simulated run that is not yet fully shrunk is shrunk first, within --shrink-time. Ctrl-C explains the smallest
-    run so far. With --all, a simulated run that did not fail is rerun to list its events.
+    Only stored files are read: `shrink` reduces a failure, and `replay --trace` records the trace of a run that passed.
     Only the most relevant functions are listed; -v or a filter lists the others too.
     Exits with the run's exit code.
     """
     if since is not None and until is not None and since > until:
         raise UsageError("--since is later than --until: swap them")
     event_filter = Filter(all=every, nodes=nodes, keys=keys, since=since, until=until)
-    directory = choose_run(recorded, runs_dir)
-    click.get_current_context().with_resource(inspecting(directory))
-    if not catalogue.may_load():
-        note = "this run's code is outside the current project, so only its stored data is shown"
-        click.echo(printable(f"note: {note}; if you trust it, rerun it with `{replay_command(directory)}`"), err=True)
-    return explain_run(directory, shrink_seconds, events=True, event_filter=event_filter)
-
-
-def explain_run(
-    directory: Path,
-    shrink_seconds: float,
-    *,
-    events: bool,
-    result: RunResult | None = None,
-    event_filter: Filter = KEY_EVENTS,
-) -> Output:
-    """Print the explanation of a saved run, shrinking it if the time allows. `events` selects the full listing.
-
-    Passing the run's `result` can avoid a rerun before shrinking.
-    """
-    path = Path(display_path(directory))
-    stored = load_stored_test(path)
-    test = stored.test
-    use_recorded_isolation(path)
-    results = with_current_command(_results(path, test), path)
-    shrunk = _shrunk_results(path)
+    path = Path(display_path(choose_run(recorded, runs_dir)))
+    click.get_current_context().with_resource(catalogue.without_loading())
+    stored = read_recorded(path)
     problem = architecture_problem(stored)
-    remarks = [Line(f"note: {problem}", "unsure")] if problem else []
-    can_rerun = not problem and catalogue.may_load() and runtime_kind_for(test).is_deterministic
-    can_shrink = results.violation is not None and can_rerun and not is_reduced(test)
-    if can_shrink and _is_worth_shrinking(path, shrink_seconds):
-        if events and verbosity() != "quiet":  # Shrinking takes a while.
-            show([verdict_line(results.record, results.violation), Line("")])
-        with VerdictGuard("shrinking") as guard:
-            remarks, rerun_differs = _shrink(path, test, results, shrink_seconds, result)
-            if rerun_differs:
-                # Stop claiming that the printed command replays the run exactly.
-                results = replace(results, record=replace(results.record, again=NO_PROMISE))
-        remarks += (Line(f"note: {text}", "unsure") for text in guard.notes)
-        shrunk = _shrunk_results(path)
-        results = replace(results, record=with_saved_key_events(results.record, path))
-    elif can_shrink and shrink_seconds and not _is_finished(path):
-        remarks.append(shrink_hint(test, path, is_begun=shrunk is not None))
-    remarks += saved_secondary_failures(path)
+    results = _with_replay_command(results_in(path), path, is_exact=not problem)
+    shrunk = read_results(path / SHRUNK_DIR)
+    shrunk = shrunk and _with_replay_command(shrunk, path / SHRUNK_DIR, is_exact=not problem)
 
-    pointers = [] if events else explain_hint((shrunk or results).record, path)
-    hints: list[Line] = []
-    if catalogue.may_load():
-        hints += simulator_hint(test, results.record)
-        hints += debug_hint(test, results.record, path) if can_rerun else ()
-        remarks += stale_read_hint(test, results.violation, results.record.effects)
+    remarks = [Line(f"note: {problem}", "unsure")] if problem else []
+    hints = []
+    if results.violation and results.record.event_log and not problem:  # Only a simulated run has an event log.
+        if not is_reduced(stored.test) and not is_shrunk(path):
+            remarks.append(command_line("Shrink", replay_command(path, "shrink")))
+        if stored.provenance.host and has_replayable_signal(results.record):  # Only a traced run describes its host.
+            hints.append(command_line("Debug", f"{replay_command(path)} --stop-at crash"))
+    remarks += saved_secondary_failures(path)
+    return show_explanation(path, stored.test, results, shrunk, remarks, hints, event_filter)
+
+
+def show_explanation(
+    path: Path,
+    test: Test,
+    results: Results,
+    shrunk: Results | None,
+    remarks: Sequence[Line],
+    hints: Sequence[Line],
+    event_filter: Filter | None = None,
+) -> Output:
+    """Print a saved run. An `event_filter` selects the full listing."""
+    pointers = explain_hint((shrunk or results).record, path) if event_filter is None else []
     if (path / REPORT).exists():
         pointers.append(Line(f"Report: {path / REPORT}", "dim"))
-    if verbosity() == "verbose" or (events and verbosity() == "normal"):
-        show([*_verbose_lines(path, results, shrunk, event_filter if events else None), *hints, *pointers, *remarks])
+    if verbosity() == "verbose" or (event_filter is not None and verbosity() == "normal"):
+        show([*_verbose_lines(path, results, shrunk, event_filter), *hints, *pointers, *remarks])
     else:
         show([*brief(results, shrunk, remarks, path), *hints])
     return exit_code_for(results.record.grade), lambda: run_document(test, path, results, shrunk)
 
 
-def _shrunk_results(path: Path) -> Results | None:
-    results = read_results(path / SHRUNK_DIR)
-    return results and with_current_command(results, path / SHRUNK_DIR)
+def results_in(path: Path) -> Results:
+    """Raises RunDirectoryError if the run has no readable results."""
+    if (results := read_results(path)) is None:
+        raise RunDirectoryError(
+            f"{path / RESULTS}: missing or damaged: check the history with `{replay_command(path, 'check')}`"
+        )
+    return results
 
 
-def _is_finished(path: Path) -> bool:
-    """Return whether shrinking has finished. Releases up to 0.6 stored only the shrunk run, without a checkpoint."""
+def is_shrunk(path: Path) -> bool:
+    """Return whether shrinking has finished. Without a checkpoint, a shrunk run counts as finished."""
     checkpoint = read_checkpoint(path)
     # `seconds` is the largest --shrink-time so far, or 0 without a checkpoint.
     return checkpoint.finished if checkpoint.seconds else read_results(path / SHRUNK_DIR) is not None
 
 
-def _is_worth_shrinking(path: Path, seconds: float) -> bool:
-    """Return whether shrinking is unfinished, and `seconds` exceeds both its earlier budget and its minimum cost."""
-    return seconds > max(read_checkpoint(path).seconds, MIN_SHRINK_RUNS * read_cost(path)) and not _is_finished(path)
-
-
-def _results(path: Path, test: Test) -> Results:
-    """Read the stored results. Format 1 did not store the violation, so its history is checked again."""
-    results = read_results(path)
-    if results is None:
-        raise RunDirectoryError(
-            f"{path / RESULTS}: missing or damaged: check the history with `{replay_command(path, 'check')}`"
-        )
-    if results.format > 1:
-        return results
-    history = load(path / HISTORY)
-    try:
-        checkers = catalogue.workload(test.workload).checkers if ":" in test.system else resolve(test)[1].checkers
-    except SplitbrainError as error:
-        click.echo(printable(f"note: the counterexample is shown only in the report: {error}"), err=True)
-        return replace(results_of(results.record, history, []), cause="")
-    *_, last_stage = check_in_stages(history, checkers, budget_of(None), requested=True)
-    return results_of(results.record, history, last_stage.verdicts)
-
-
-def _shrink(
-    path: Path, test: Test, results: Results, seconds: float, result: RunResult | None
-) -> tuple[list[Line], bool]:
-    """Shrink the run if a rerun reproduces it. Return notes for the user, and whether the rerun differed."""
-    time_budget = TimeBudget(seconds)
-    with reporter(f"{catalogue.declared_name(test.system)}, seed {test.seed}") as progress:
-        if result is not None and _is_reproduced(result, results):
-            return shrink_with_notes(result, path, time_budget, progress)[1], False
-        try:
-            rerun = rerun_saved(test, path, time_budget, progress)
-        except OutOfTime:
-            # Record that this time is too short, so that the next `explain` does not spend it again.
-            replace(read_checkpoint(path), seconds=seconds).save(path)
-            return [shrink_hint(test, path)], False
-        except SplitbrainError as error:
-            problem, differs = str(error), False
-        else:
-            if rerun.was_stopped:
-                raise KeyboardInterrupt
-            # `found_by` names the failed checks.
-            if rerun.found_by and rerun.record.event_log == results.record.event_log:
-                return shrink_with_notes(rerun, path, time_budget, progress)[1], False
-            problem = _how_it_differs(path, rerun)
-            differs = True
-    click.echo(printable(f"note: the run is explained as recorded, without shrinking: {problem}"), err=True)
-    return [], differs
-
-
-def _is_reproduced(result: RunResult, stored: Results) -> bool:
-    """Whether this is the stored run, and the rerun for its trace has shown that it is deterministic."""
-    record = result.record
-    is_stored = bool(record.event_log) and record.event_log == stored.record.event_log
-    return is_stored and not result.interrupted and record.story is not None and record.again == EXACT_REPLAY
-
-
-def _how_it_differs(path: Path, rerun: RunResult) -> str:
-    recorded = load_stored_test(path).provenance
-    current = provenance_of(rerun.test)
-    summary = f"a rerun behaved differently (verdict: {verdict_name(rerun.record.grade)})."
-    changes = [*differences(recorded, current), *host_changes(recorded, current)]
-    details = divergence(RunObservation.stored(path), RunObservation(rerun.history.operations), changes)
-    return " ".join((summary, *details, f"`{replay_command(path)}` shows more."))
+def _with_replay_command(results: Results, path: Path, *, is_exact: bool) -> Results:
+    """The stored command may come from anyone, and depends on the release and on the working directory."""
+    again = results.record.again if is_exact else NO_PROMISE
+    return replace(results, record=replace(results.record, command=replay_command(path), again=again))
 
 
 def _verbose_lines(path: Path, results: Results, shrunk: Results | None, event_filter: Filter | None) -> Iterator[Line]:
@@ -285,7 +174,7 @@ def _verbose_lines(path: Path, results: Results, shrunk: Results | None, event_f
         yield from _without_violation(path, explained.record, lists_events=event_filter != KEY_EVENTS)
         yield from (Line(f"warning: {text}", "unsure") for text in results.record.warnings)
         if event_filter is not None and event_filter != KEY_EVENTS:
-            yield from _events_without_failure(path, explained.record, event_filter)
+            yield from _stored_events(path, explained.record, event_filter)
     else:
         if explained.violation is not None:
             name = group_name(explained.violation.name)
@@ -308,7 +197,7 @@ def _verbose_lines(path: Path, results: Results, shrunk: Results | None, event_f
 def _without_violation(path: Path, record: RunRecord, *, lists_events: bool) -> Iterator[Line]:
     """The run's coverage and the next step. The verdict line states why a run is inconclusive."""
     if record.grade == "valid":
-        hint = " Pass --all to list the run's events." if record.event_log and not lists_events else ""
+        hint = " Pass --all to list the run's events." if not lists_events else ""
         yield Line(f"No violation was found.{hint}")
         return
     outcome = "confirmed" if record.unconfirmed_failure or record.reason_code == REFUSED_MOVE else "found"
@@ -322,19 +211,12 @@ def _without_violation(path: Path, record: RunRecord, *, lists_events: bool) -> 
         yield from advice_lines(record, path)
 
 
-def _events_without_failure(directory: Path, record: RunRecord, event_filter: Filter) -> Iterator[Line]:
-    """List the events of a run that did not fail. It has no key events, so every filter implies --all."""
+def _stored_events(directory: Path, record: RunRecord, event_filter: Filter) -> Iterator[Line]:
+    """List a run that has no key events, so that every filter implies --all."""
     trace = read_trace(directory)
-    # The trace of a long run covers only one window, so --since records a new one that starts there.
-    if trace is None or (event_filter.since and catalogue.may_load()):
-        try:
-            _, run = record_trace(directory, record, max(0, (event_filter.since or 0) - MILLISECOND))
-        except SplitbrainError as error:
-            yield Line(f"note: no trace was recorded: {error}", "unsure")
-            return
-        trace = run.trace
-    assert trace is not None
-    yield from _listing(trace, record, dataclasses.replace(event_filter, all=True))
+    yield from _listing(trace or read_event_log(directory), record, dataclasses.replace(event_filter, all=True))
+    if trace is None and record.event_log:
+        yield trace_hint(directory)
 
 
 def _listing(trace: Trace, record: RunRecord, event_filter: Filter) -> list[Line]:
@@ -357,12 +239,12 @@ def _events(directory: Path, record: RunRecord, event_filter: Filter) -> Iterato
     """List the events. Only `-v` adds the sections that would tell them again."""
     trace = read_trace(directory)
     is_verbose = verbosity() == "verbose"
-    if trace is None:
-        if event_filter != KEY_EVENTS:
-            raise UsageError(f"{directory} has no trace to filter: record one with `{replay_command(directory)}`")
+    if trace is None and event_filter != KEY_EVENTS:
+        yield from _stored_events(directory, record, event_filter)
+    elif trace is None:
         yield from (*key_event_lines(record, table_width()), *event_lines(record))
         if record.story is None and record.event_log:
-            yield Line(f"This run has no trace. Record one with: {replay_command(directory)}", "command")
+            yield trace_hint(directory)
     else:
         yield from raw_response_lines(record, is_brief=not is_verbose)
         if record.story is not None:

@@ -260,6 +260,11 @@ def shrink_hint(test: Test, directory: Path, *, is_begun: bool = False) -> Line:
     return Line(f"{advice}: {replay_command(directory, 'shrink')}", "command")
 
 
+def trace_hint(directory: Path) -> Line:
+    """Name the command that records the trace of a simulated run that has none."""
+    return Line(f"To record a trace with state and source code: {replay_command(directory)} --trace", "command")
+
+
 def explain_hint(record: RunRecord, directory: Path) -> list[Line]:
     """Suggest `splitbrain explain` if the run has trace events."""
     has_events = record.story is not None and record.story.events

@@ -25,7 +25,7 @@ from ..search.disabled_strategies import disabled_strategy_notes
 from ..verdict_guard import VerdictGuard
 from .campaign_json import tally_document
 from .commands import preserve_failure_exit
-from .explain import explain_run
+from .found_failure import explain_failure
 from .job_options import job_for
 from .jobs import jobs
 from .json_output import Document, Output
@@ -54,7 +54,7 @@ def run_series(
         with VerdictGuard("its explanation") as guard:
             series.introduce(series.failure)
             directory = Path(series.failure.directory)
-            _, build_document = explain_run(directory, shrink_seconds, events=False, result=last_failure)
+            _, build_document = explain_failure(directory, shrink_seconds, last_failure)
             failure = build_document()
         if guard.notes:
             show([*row_lines(replace(series.failure, warnings=guard.notes))])

@@ -3,34 +3,27 @@
 import os
 import sys
 import webbrowser
-from collections.abc import Sequence
-from contextlib import suppress
 from pathlib import Path
+from tempfile import mkdtemp
 
 import click
 
-from splitbrain.checkers.checker import Checker
 from splitbrain.errors import RunDirectoryError, SplitbrainError
 from splitbrain.reports.formatting.text import printable
-from splitbrain.reports.html.run_page import render
-from splitbrain.reports.html.viewer import redaction
 from splitbrain.reports.terminal.line import Line
 from splitbrain.reports.trace.storage import TRACE
 from splitbrain.support import output_file
 
-from ..checking.files.checker_choice import checkers_of_run
-from ..exit_codes import INVALID, exit_code_for
-from ..runner.replay_command import replay_command
-from ..storage.campaign_directories import is_campaign
-from ..storage.file_names import PAGE, REPORT, RESULTS, SHRUNK_DIR
+from ..storage.campaign_directories import is_campaign, is_finished
+from ..storage.file_names import PAGE, REPORT
 from ..storage.recordings import find_recording
 from ..storage.run_directory import read_record, wrap_os_errors
-from ..storage.stored_run import read_run
 from .common_options import runs_dir
 from .help import Command
 from .run_argument import choose_result, choose_run
 from .terminal import show
-lazy from .missing_trace import add_trace
+lazy from ..web.pages import campaign_page, run_page
+lazy from .run_output import trace_hint
 
 
 @click.command(
@@ -54,57 +47,52 @@ def command(recorded: str | None, redacted: Path | None, runs_dir: Path) -> None
     """Open the report of RUN in a browser.
 
     RUN is a run directory, a run id or a prefix of one, `latest`, or a campaign's name or directory. The default is
-    the campaign that ran last, or after a single run the latest failure, including that of a `Recorder`. A simulated
-    run that did not fail is rerun first, to record its trace. Set BROWSER to choose the browser.
+    the campaign that ran last, or after a single run the latest failure, including that of a `Recorder`. Only stored
+    files are read: if the page is missing, it is rendered in a temporary directory. Set BROWSER to choose the browser.
     """
-    choose = choose_run if redacted else choose_result
-    recording = None if redacted else find_recording(recorded, runs_dir)
-    page = recording / REPORT if recording else _page(choose(recorded, runs_dir))
     if redacted:
-        _write_redacted(page, redacted)
-    url = (redacted or page).resolve().as_uri()
+        page = _write(redacted, run_page(choose_run(recorded, runs_dir), is_redacted=True))
+    else:
+        directory = find_recording(recorded, runs_dir) or choose_result(recorded, runs_dir)
+        page = _page(directory)
+        record = read_record(directory)
+        if record and record.event_log and not (directory / TRACE).exists():  # Only a simulated run has an event log.
+            show([trace_hint(directory)])
+    url = page.resolve().as_uri()
     show([Line(f"Report: {url}")])
     if not (_has_display() and webbrowser.open(url)):
         click.echo("note: no browser was found: open the report yourself, or run `splitbrain serve`", err=True)
 
 
 def _page(directory: Path) -> Path:
-    """Return the HTML file of a campaign or run. For a run, first record its trace if that is missing."""
-    if is_campaign(directory):
-        if not (directory / PAGE).exists():
-            advice = "follow it with `splitbrain serve`, or continue it with --resume"
-            raise RunDirectoryError(f"{directory}: the campaign has not finished: {advice}")
-        return directory / PAGE
-    if not (directory / REPORT).exists():
-        raise RunDirectoryError(f"{directory}: the run has no report: `{replay_command(directory)}` writes a new one")
-    _add_missing_trace(directory)
-    return directory / REPORT
+    """Return the HTML file of a campaign or run. A missing one is rendered elsewhere: the directory is only read."""
+    page = directory / (PAGE if is_campaign(directory) else REPORT)
+    if page.exists():
+        return page
+    if page.name == REPORT:
+        text = run_page(directory)
+    elif is_finished(directory):
+        text = campaign_page(directory, _link)
+    else:
+        advice = "follow it with `splitbrain serve`, or continue it with --resume"
+        raise RunDirectoryError(f"{directory}: the campaign has not finished: {advice}")
+    with wrap_os_errors(page):
+        return _write(Path(mkdtemp(prefix="splitbrain-page-"), page.name), text)
 
 
-def _add_missing_trace(directory: Path) -> None:
-    """Trace a simulated run that did not fail. If that is impossible, its report is still worth opening."""
-    record = read_record(directory)
-    # Only a simulated run has an event log.
-    if record is None or not record.event_log or exit_code_for(record.grade) == INVALID or (directory / TRACE).exists():
-        return
+def _link(run: Path) -> str:
+    """A damaged run does not keep its campaign's page from opening."""
     try:
-        add_trace(directory, record)
+        return _page(run).resolve().as_uri()
     except SplitbrainError as error:
-        click.echo(printable(f"note: no trace was recorded: {error}"), err=True)
+        click.echo(printable(f"note: {error}"), err=True)
+        return ""
 
 
-def _write_redacted(page: Path, target: Path) -> None:
-    directory = page.parent
-    run = read_run(directory)
-    smallest = read_run(directory / SHRUNK_DIR) if (directory / SHRUNK_DIR / RESULTS).exists() else None
-    checkers: Sequence[Checker] = ()
-    with suppress(SplitbrainError):  # A user's own workload is not loaded, so it gets no linearization diagram.
-        choice = checkers_of_run(run.history, directory)
-        checkers = choice.checkers if choice.is_from_workload else ()
-    parts = run.record, run.history, run.verdicts, run.servers, smallest
-    text = render(*parts, checkers=checkers, trace=run.trace, redact=redaction.redacted)
-    with wrap_os_errors(target):
-        output_file.write(target, [text.encode()])
+def _write(page: Path, text: str) -> Path:
+    with wrap_os_errors(page):
+        output_file.write(page, [text.encode("utf-8", "backslashreplace")])
+    return page
 
 
 def _has_display() -> bool:

@@ -90,9 +90,14 @@ def write_finished(
     return run_dir.path, record
 
 
-def report_of(test: Test, run: CheckedRun, checkers: Sequence[Checker], smallest: CheckedRun | None = None) -> str:
-    """Render a run's HTML report. A lab solution is redacted, because students and teachers share reports."""
-    to_shrink = "" if smallest or is_reduced(test) else run_id(test)
+def report_of(
+    test: Test, run: CheckedRun, checkers: Sequence[Checker], smallest: CheckedRun | None = None, name: str = ""
+) -> str:
+    """Render a run's HTML report. A lab solution is redacted, because students and teachers share reports.
+
+    `name` identifies the run in commands. The default is the id of its test.
+    """
+    to_shrink = "" if smallest or is_reduced(test) else name or run_id(test)
     redact = without_solution if is_solution(test.system) else None
     return render(
         run.record,

@@ -13,7 +13,7 @@ from typing import Final
 
 import msgspec
 
-from .file_names import CAMPAIGN, FAILURE_DB, RERUNS, ROWS
+from .file_names import CAMPAIGN, FAILURE_DB, PAGE, RERUNS, ROWS
 from .saved_runs import decoded
 
 _NUMBER: Final = r"-([2-9]|[1-9]\d+)"  # The first campaign run has no suffix.
@@ -40,6 +40,11 @@ def read_labels(directory: Path) -> Labels:
 
 def is_campaign(directory: Path) -> bool:
     return os.path.isfile(directory / CAMPAIGN)
+
+
+def is_finished(directory: Path) -> bool:
+    """Whether a campaign run has ended. One without a name, from a release up to 0.5, wrote no failure database."""
+    return (directory / FAILURE_DB).exists() or (directory / PAGE).exists() or not read_labels(directory).name
 
 
 def directory_name(name: str) -> str:

@@ -26,10 +26,11 @@ from .campaign_directories import (
     directory_name,
     has_missed_results,
     is_campaign,
+    is_finished,
     newer_campaigns,
     start_time,
 )
-from .file_names import CAMPAIGN, FAILURE_DB, HELD, PAGE, SHRUNK_DIR, TEST
+from .file_names import CAMPAIGN, FAILURE_DB, HELD, SHRUNK_DIR, TEST
 from .run_directory import LATEST, find_run, marked_campaign, without_page
 from .saved_runs import SavedRun, decoded, list_saved_runs, load_saved_run
 
@@ -188,7 +189,7 @@ def _latest_failure(runs: Path) -> Choice:
 
 def _no_failure_message(campaign: Choice, runs: Path) -> str:
     subject = display_path(campaign.directory) + (f" ({campaign.reason})" if campaign.reason else "")
-    if (campaign.directory / PAGE).exists():
+    if is_finished(campaign.directory):
         message = f"{subject} is a campaign without a saved failure: pass it to `splitbrain show`"
     else:
         message = f"{subject} is a campaign that has not saved a failure yet: wait for it, or continue it with --resume"

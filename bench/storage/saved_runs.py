@@ -15,7 +15,7 @@ from splitbrain.reports.model.origin import Origin
 from splitbrain.reports.model.run_counts import RunCounts, after_warm_up
 
 from ..exit_codes import exit_code_for
-from .file_names import EXTENDED_DIR, RESULTS, SHRUNK_DIR, TEST
+from .file_names import EXTENDED_DIR, REPORT, RESULTS, SHRUNK_DIR, TEST
 
 
 @dataclass(frozen=True)
@@ -83,6 +83,11 @@ def load_saved_run(directory: Path) -> SavedRun | None:
         caveat_count=len(record.caveats),
         world=test.world,
     )
+
+
+def has_report(directory: Path) -> bool:
+    """Whether a run has a report, or the results from which `show` and `serve` render one."""
+    return (directory / REPORT).exists() or (directory / RESULTS).exists()
 
 
 def has_passed(directory: Path) -> bool:

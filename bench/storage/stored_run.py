@@ -1,5 +1,6 @@
 """Loads a checked run from its directory, without its system and without checking it again."""
 
+import zlib
 from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
@@ -12,12 +13,16 @@ from splitbrain.errors import HistoryError, RunDirectoryError
 from splitbrain.histories.operation import Operation
 from splitbrain.histories.store import load
 from splitbrain.histories.value import to_value
+from splitbrain.reports.events.files import open_text
+from splitbrain.reports.events.schema import Trace
 from splitbrain.reports.model.checked_run import CheckedRun
 from splitbrain.reports.model.failure import cause
 from splitbrain.reports.model.record import RunRecord
 from splitbrain.reports.trace.storage import read_trace
+lazy from splitbrain.reports.trace.from_history import trace_of_history
+lazy from splitbrain.reports.trace.from_messages import trace_of_event_log
 
-from .file_names import HISTORY, RESULTS
+from .file_names import EVENTS, HISTORY, RESULTS
 from .run_directory import Results, read_record, read_servers
 from .saved_runs import decoded
 
@@ -26,6 +31,20 @@ def read_run(directory: Path) -> CheckedRun:
     """Raises RunDirectoryError or HistoryError if the results or the history cannot be read."""
     run = _checked_run(directory, read_record(directory))
     return replace(run, servers=read_servers(directory), trace=read_trace(directory))
+
+
+def read_event_log(directory: Path) -> Trace:
+    """Build a trace from a run's history and, if it was simulated, its event log. Raises SplitbrainError."""
+    run = read_run(directory)
+    try:
+        with open_text(directory / EVENTS) as lines:
+            # The last line may be incomplete, and a row that could not be encoded is a string.
+            rows = [msgspec.json.decode(line) for line in lines if line.startswith("{") and line.endswith("\n")]
+        return trace_of_event_log(rows, run) if rows else trace_of_history(run)
+    except FileNotFoundError:
+        return trace_of_history(run)
+    except (OSError, EOFError, zlib.error, ValueError, KeyError) as error:
+        raise RunDirectoryError(f"{directory / EVENTS}: damaged ({error}): remove it to list the history") from None
 
 
 def with_violation(results: Results, directory: Path) -> Results:

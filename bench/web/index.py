@@ -38,7 +38,7 @@ from ..campaign.grouping.tally import system_display_name
 from ..campaign.output.stored_groups import saved_example, tracked_group_row
 from ..campaign.tracking.failure_db import FailureDatabase, Summary, TrackedFailure, headline, in_order, read_failure_db
 from ..exit_codes import INVALID, VALID, exit_code_for
-from ..storage.campaign_directories import Labels, read_labels
+from ..storage.campaign_directories import Labels, is_finished, read_labels
 from ..storage.file_names import CAMPAIGN, EXTENDED_DIR, FAILURE_DB, PAGE, REPORT, RESULTS, ROWS, SHRUNK_DIR, TEST
 from ..storage.saved_runs import SavedRun, load_saved_run
 
@@ -248,6 +248,19 @@ class RunIndex:
             return path if not hidden and (path.is_file() or path.is_dir()) else None
         return None
 
+    def find_page(self, name: str | Path) -> Path | None:
+        """Like `find`, but also resolve the missing page of a checked run or a finished campaign."""
+        page = Path(name)
+        if (found := self.find(page)) or not (folder := self.find(page.parent)) or (folder / page.name).is_symlink():
+            return found
+        is_run = page.name == REPORT and self.find(folder / RESULTS)
+        is_campaign = page.name == PAGE and self.find(folder / CAMPAIGN) and is_finished(folder)
+        return folder / page.name if is_run or is_campaign else None
+
+    def can_render(self, folder: Path) -> bool:
+        """Whether the files from which a page is rendered are all inside the root."""
+        return all(self.find(path) for path in folder.rglob("*.json*") if path.is_symlink())
+
     def listing(self, system: str, cause: str) -> dict[str, object]:
         """Return the template variables for the run list, filtered by system and failure group. "" matches all."""
         is_filtered = bool(system or cause)
@@ -329,8 +342,8 @@ class RunIndex:
 
     def _failure(self, section: Section, group: Group) -> FailureGroupRow:
         first = group.runs[0]
-        report = self.find(first.report) if first.report else None
-        example = saved_example(report)
+        run = self.find(first.path) if first.report else None
+        example = saved_example(run)
         return FailureGroupRow(
             status="known" if group.known else group.kind.grade,
             tone="dim" if group.known else "bad" if group.failed else "unsure",
@@ -341,22 +354,22 @@ class RunIndex:
             failures=group.count,
             runs=section.runs_like(group.kind) if section.name else None,  # Multi-seed runs save only failures.
             required_faults=example.required_faults,
-            report=self._url(report),
+            report=self._report_url(run),
             commands=[(example.command_label, first.command)] if first.command else [],
-            examples=[(first.seed, self._url(report))],
+            examples=[(first.seed, self._report_url(run))],
         )
 
     def _history(self, folder: Path, failure_db: FailureDatabase, failures: Sequence[TrackedFailure]) -> History:
         groups = []
         for failure in in_order(each for each in failures if each.failed):
             saved = failure.examples[0].directory
-            report = self.find(folder.parent / saved / REPORT) if saved else None
-            groups.append(tracked_group_row(failure, failure_db, saved_example(report), self._url(report)))
+            run = self.find(folder.parent / saved) if saved else None
+            groups.append(tracked_group_row(failure, failure_db, saved_example(run), self._report_url(run)))
         name = failure_db.name or failure_db.campaign_runs[0].directory
-        return History(name, failure_db.campaign_runs[-1], self._relative(folder / PAGE), groups)
+        return History(name, failure_db.campaign_runs[-1], self._page(folder / PAGE), groups)
 
-    def _url(self, path: Path | None) -> str:
-        return f"/files/{quote(self._relative(path))}" if path else ""
+    def _report_url(self, run: Path | None) -> str:
+        return f"/files/{quote(self._relative(run / REPORT))}" if run and self.find_page(run / REPORT) else ""
 
     def _read_failure_db(self, folder: Path) -> FailureDatabase | None:
         """Return the failure database, or None if the campaign is unfinished or the file is unreadable."""
@@ -378,7 +391,7 @@ class RunIndex:
                     campaign = self._campaigns[folder] = Campaign(folder.name, created, read_labels(folder))
                 if rows := self.find(folder / ROWS):
                     campaign.read(rows)
-                campaign.page = self._relative(folder / PAGE)
+                campaign.page = self._page(folder / PAGE)
                 campaign.failure_db = self._read_failure_db(folder)
                 yield folder, campaign
 
@@ -399,14 +412,17 @@ class RunIndex:
                     entry = Entry(
                         kind, name, run.seed, run.violation or run.sentence, run.operations, run.ended, run.world
                     )
-                    yield folder, replace(entry, path=self._relative(folder), report=self._relative(folder / REPORT))
+                    yield folder, replace(entry, path=self._relative(folder), report=self._page(folder / REPORT))
 
     def _folders(self, file: str, depths: tuple[str, ...]) -> set[Path]:
         found = (self.find(path) for depth in depths for path in self._root.glob(depth + file))
         return {path.parent for path in found if path is not None and path.name == file and str(path).isprintable()}
 
     def _relative(self, path: Path) -> str:
-        return path.relative_to(self._root).as_posix() if path.exists() else ""
+        return path.relative_to(self._root).as_posix()
+
+    def _page(self, path: Path) -> str:
+        return self._relative(path) if self.find_page(path) else ""
 
 
 def _standalone_section(runs: Sequence[Entry], names: Mapping[str, str], campaigns: Sequence[Section]) -> Section:

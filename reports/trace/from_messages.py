@@ -45,16 +45,38 @@ def trace_of_messages(messages: Sequence[Mapping[str, Any]], run: CheckedRun, ke
         if start <= event.time <= end or (event.position is None and event.kind != "log")
     ]
     inside = [event.id for event in events if start <= event.time <= end]
-    clients = {event.node for event in events if event.kind == "invoke"}
-    names = sorted({event.node for event in events} - {""}, key=lambda node: (node not in clients, len(node), node))
     return Trace(
         format=FORMAT,
-        nodes=tuple(Node(node, "client" if node in clients else "server") for node in names),
+        nodes=_nodes(events),
         events=tuple(with_handlers(_with_messages(events, messages, keys))),
         total=len(ordered),
         origin=run.record.started_at,
         windows=(Window(inside[0], inside[-1]),),
     )
+
+
+def trace_of_event_log(rows: Sequence[Mapping[str, Any]], run: CheckedRun) -> Trace:
+    """Build the trace of all `rows` of a stored `messages.jsonl`. It has no state, source code or causes."""
+    logged = (_logged_event(row, line) for line, row in enumerate(rows) if row["kind"] not in ("invoke", "complete"))
+    # Within a nanosecond, a response arrives before its operation completes.
+    ordered = sorted([*logged, *(event for _, event in _history_events((), run))], key=lambda event: event.time)
+    events = tuple(replace(event, id=id) for id, event in enumerate(ordered))
+    return Trace(format=FORMAT, nodes=_nodes(events), events=events, total=len(events), origin=run.record.started_at)
+
+
+def _logged_event(row: Mapping[str, Any], line: int) -> Event:
+    event = Event(id=0, time=row["time"], kind=row["kind"], node=row["dst"], position=line)
+    if row["src"] is None:
+        return replace(event, text=row["type"] if event.kind == "timer" else "")
+    fields = row["fields"] if isinstance(row["fields"], dict) else {"value": row["fields"]}
+    message = Message(row["type"], {field: encode(value) for field, value in fields.items()})
+    return replace(event, sender=row["src"], message=message, sent=row.get("sent"))
+
+
+def _nodes(events: Sequence[Event]) -> tuple[Node, ...]:
+    clients = {event.node for event in events if event.kind == "invoke"}
+    names = sorted({event.node for event in events} - {""}, key=lambda node: (node not in clients, len(node), node))
+    return tuple(Node(node, "client" if node in clients else "server") for node in names)
 
 
 def _history_events(messages: Sequence[Mapping[str, Any]], run: CheckedRun) -> Iterator[tuple[Order, Event]]:

@@ -143,8 +143,8 @@ def read_inputs(directory: Path) -> dict[str, str]:
 
 
 def read_reruns(directory: Path) -> Iterator[RerunRow]:
-    """Like `read_rows`, for reruns."""
-    return _read(directory / RERUNS, RerunRow)
+    """Like `read_rows`, for reruns. A "measure" only estimated the rate of a failure that is already counted."""
+    return (row for row in _read(directory / RERUNS, RerunRow) if row.purpose != "measure")
 
 
 def decode_row[R: ResultRow](line: bytes, kind: type[R]) -> R:

@@ -12,6 +12,7 @@ from splitbrain.reports.model.trace_summary import Event, TraceSummary
 from ...runner.replay_command import replay_command
 from ...storage.file_names import REPORT, SHRUNK_DIR
 from ...storage.run_directory import Results, read_results
+from ...storage.saved_runs import has_report
 from ..execution.row import ResultRow
 
 
@@ -125,7 +126,7 @@ def required_faults(results: Results, *, is_shrunk: bool) -> tuple[Effect, ...] 
 
 def explanation_of(row: ResultRow, directory: Path | None) -> Explanation:
     """Read the run saved in `directory`, if there is one."""
-    if directory is None or not (directory / REPORT).exists():
+    if directory is None or not has_report(directory):
         return Explanation(row)
     recorded = read_results(directory)
     smallest = read_results(directory / SHRUNK_DIR)
@@ -133,13 +134,13 @@ def explanation_of(row: ResultRow, directory: Path | None) -> Explanation:
         return Explanation(row, directory / REPORT)
     if recorded.violation is None and row.found_by:
         return Explanation(row, directory / REPORT)
-    if smallest is None or not (directory / SHRUNK_DIR / REPORT).exists():
+    if smallest is None:
         return Explanation(row, directory / REPORT, recorded)
     return Explanation(row, directory / REPORT, smallest, recorded.size)
 
 
 def _differs(recorded: Results, row: ResultRow) -> bool:
-    """Return whether the saved run failed differently from the row. Older data has no origin, only the `cause` text."""
+    """Return whether the saved run failed differently from the row. Without origins, their causes decide."""
     if recorded.origin is not None and row.origin is not None:
         return recorded.origin != row.origin
     return recorded.cause not in ("", row.cause)

@@ -4,9 +4,10 @@ The failure table lists the groups that occurred, and then the *absent* ones: ea
 group is shown by one example run, its `explanation`. A *tone* selects a colour.
 """
 
+import os
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 from urllib.parse import quote
@@ -19,12 +20,11 @@ from splitbrain.reports.model.record import short_command_label
 from ...exit_codes import INVALID, VALID
 from ...runner.replay_command import replay_command
 from ...storage.file_names import PAGE, REPORT, SHRUNK_DIR
-from ...storage.saved_runs import has_passed
+from ...storage.saved_runs import has_passed, has_report
 from ..execution.plan import CampaignPlan
 from ..execution.row import ResultRow
-from ..execution.store import read_rows
-from ..grouping.examples import example_directory
-from ..grouping.failure_groups import FailureGroup
+from ..execution.store import CampaignMetadata, read_rows
+from ..grouping.failure_groups import FailureGroup, RunLocator
 from ..grouping.tally import Tally
 from ..tracking.failure_db import StatusEntry, tone_of
 from ..tracking.triage import Triage, UnseenFailure
@@ -45,8 +45,29 @@ MAX_LISTED: Final = 500
 VERDICTS: Final = {VALID: ("PASSED", "good"), INVALID: ("FAILED", "bad")}
 
 
+@dataclass(frozen=True)
+class ReportLinks:
+    """`locate` returns the directory of a row's run, and `url_of` the link to the report in a run directory."""
+
+    locate: RunLocator
+    url_of: Callable[[Path], str]
+
+    def to_run(self, directory: Path | None) -> str:
+        """Return "" if the run was not saved."""
+        return self.url_of(directory) if directory and has_report(directory) else ""
+
+    def to_row(self, row: ResultRow) -> str:
+        return self.to_run(self.locate(row))
+
+
 def overview(
-    directory: Path, plan: CampaignPlan, triage: Triage, spent: str, origin: str, shrinking: Callable[[ResultRow], str]
+    directory: Path,
+    plan: CampaignPlan,
+    triage: Triage,
+    spent: str,
+    origin: str,
+    shrinking: Callable[[ResultRow], str],
+    links: ReportLinks,
 ) -> view.Overview:
     """Build the page content. `spent` is the formatted duration, and `origin` describes the code versions.
 
@@ -55,10 +76,10 @@ def overview(
     tally = triage.tally
     failure_groups = listed_groups(triage)
     groups = [
-        _group(directory, plan, triage, group, shrinking(group.explanation.row))
+        _group(directory, plan, triage, group, shrinking(group.explanation.row), links)
         for group in failure_groups[:MAX_LISTED]
     ]
-    groups += [_absent_group(directory, triage, each) for each in triage.absent[: MAX_LISTED - len(groups)]]
+    groups += [_absent_group(directory, triage, each, links) for each in triage.absent[: MAX_LISTED - len(groups)]]
     systems = [
         view.SystemCoverage(
             tally.name_of(system),
@@ -77,8 +98,8 @@ def overview(
     if plan.size not in (None, tally.count):
         runs = f"{tally.count:,} of {runs}"
 
-    passing_runs = _saved_passing_runs(directory, plan, tally)
-    listed = _runs(directory, plan, tally, passing_runs.values())
+    passing_runs = _saved_passing_runs(tally, links)
+    listed = _runs(directory, plan, tally, passing_runs.values(), links)
     linked = {system: listed.get(number) for system, number in passing_runs.items()}
     totals = [
         view.SystemTotals(dict(zip(HEADER, cells, strict=True)), linked.get(system))
@@ -105,6 +126,17 @@ def overview(
     )
 
 
+def report_url(campaign: Path, run: Path) -> str:
+    """Return the link from a campaign's page to a run's report."""
+    return quote(Path(os.path.relpath(run / REPORT, campaign)).as_posix())
+
+
+def describe_versions(metadata: CampaignMetadata) -> str:
+    provenance = next(iter(metadata.provenance.values()))
+    commit = "".join(f", {name} commit {commit}" for name, commit in provenance.commits.items())
+    return f"Splitbrain {provenance.splitbrain}, Python {provenance.python}{commit}"
+
+
 def redirect_to(directory: Path) -> str:
     """Return an HTML redirect to store next to the directory. Unlike a symbolic link, it survives archiving."""
     target = quote(f"{directory.name}/{PAGE}")
@@ -121,7 +153,7 @@ def _title_without_failures(tally: Tally) -> str:
 
 
 def _group(
-    directory: Path, plan: CampaignPlan, triage: Triage, group: FailureGroup, unfinished: str
+    directory: Path, plan: CampaignPlan, triage: Triage, group: FailureGroup, unfinished: str, links: ReportLinks
 ) -> view.FailureGroupRow:
     """Build the row of a group that occurred. `unfinished` is the reason why shrinking stopped early, or empty."""
     example = group.explanation
@@ -146,11 +178,11 @@ def _group(
         failures=group.count,
         runs=runs,
         required_faults=required_faults_text(group),
-        report=_report_url(directory, plan, example.row),
+        report=links.to_row(example.row),
         trend=trend(entries, triage.failure_db),
         details=[(label, text) for label, text in _details(plan, group, unfinished) if text],
         commands=commands,
-        examples=[(row.seed, _report_url(directory, plan, row)) for row in group.examples],
+        examples=[(row.seed, links.to_row(row)) for row in group.examples],
     )
 
 
@@ -183,11 +215,10 @@ def _shrinking_summary(plan: CampaignPlan, group: FailureGroup, unfinished: str)
     return f"Not shrunk, because {unfinished}" if unfinished else "Not shrunk"
 
 
-def _absent_group(directory: Path, triage: Triage, absent: UnseenFailure) -> view.FailureGroupRow:
+def _absent_group(directory: Path, triage: Triage, absent: UnseenFailure, links: ReportLinks) -> view.FailureGroupRow:
     saved = absent.tracked.examples[0].directory
-    report = directory.parent / saved / REPORT
-    url = quote(f"../{saved}/{REPORT}") if saved and report.exists() else ""
-    group = tracked_group_row(absent.tracked, triage.failure_db, saved_example(report if url else None), url)
+    run = directory.parent / saved if saved else None
+    group = tracked_group_row(absent.tracked, triage.failure_db, saved_example(run), links.to_run(run))
     return replace(group, details=[("History", " ".join(absence_sentences(absent)))])
 
 
@@ -197,16 +228,18 @@ def _without_empty_columns(rows: Sequence[tuple[str, ...]]) -> list[tuple[str, .
     return list(zip(*columns, strict=True))
 
 
-def _saved_passing_runs(directory: Path, plan: CampaignPlan, tally: Tally) -> dict[str, int]:
+def _saved_passing_runs(tally: Tally, links: ReportLinks) -> dict[str, int]:
     """The job number of each system's passing example, if it was saved."""
     return {
         system: row.number
         for system, row in tally.passing_examples.items()
-        if _report_url(directory, plan, row) and has_passed(example_directory(directory, plan, row))
+        if (directory := links.locate(row)) and has_passed(directory)
     }
 
 
-def _runs(directory: Path, plan: CampaignPlan, tally: Tally, passing: Iterable[int]) -> dict[int, view.ListedRun]:
+def _runs(
+    directory: Path, plan: CampaignPlan, tally: Tally, passing: Iterable[int], links: ReportLinks
+) -> dict[int, view.ListedRun]:
     """The runs to list by job number, failures first. `passing` has the numbers of the saved passing runs."""
     examples = {row.number for group in tally.buckets.values() for row in group.examples}.union(passing)
     variants = plan.variants
@@ -230,12 +263,7 @@ def _runs(directory: Path, plan: CampaignPlan, tally: Tally, passing: Iterable[i
             operations=row.counted_operations,
             faults=row.faults_hit,
             seconds=row.seconds,
-            report=_report_url(directory, plan, row) if row.number in examples else "",
+            report=links.to_row(row) if row.number in examples else "",
             command=row.command if row.is_from_seed else "",
         )
     return listed
-
-
-def _report_url(directory: Path, plan: CampaignPlan, row: ResultRow) -> str:
-    report = example_directory(directory, plan, row) / REPORT
-    return quote(report.relative_to(directory).as_posix()) if report.exists() else ""

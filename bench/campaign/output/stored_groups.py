@@ -8,7 +8,7 @@ from typing import NamedTuple
 from splitbrain.reports.html.campaign_page import FailureGroupRow, TrendPoint
 from splitbrain.reports.model.record import short_command_label
 
-from ...storage.file_names import REPORT, SHRUNK_DIR
+from ...storage.file_names import SHRUNK_DIR
 from ...storage.run_directory import read_results
 from ..grouping.explanation import required_faults
 from ..tracking.failure_db import FailureDatabase, StatusEntry, TrackedFailure, tone_of
@@ -24,10 +24,10 @@ class SavedExample(NamedTuple):
     """The label of the command that reruns the original run."""
 
 
-def saved_example(report: Path | None) -> SavedExample:
-    """Read the run of this report. If it was shrunk, the report opens on the minimized run, so that one is read."""
+def saved_example(directory: Path | None) -> SavedExample:
+    """Read a run. If it was shrunk, its report opens on the minimized run, so that one is read."""
     try:
-        return _read_example(report.parent, report.stat().st_mtime_ns) if report else SavedExample()
+        return _read_example(directory, directory.stat().st_mtime_ns) if directory else SavedExample()
     except OSError:
         return SavedExample()
 
@@ -68,8 +68,8 @@ def trend(entries: Mapping[str, StatusEntry], failure_db: FailureDatabase) -> li
 
 @lru_cache(maxsize=4096)
 def _read_example(directory: Path, _modified: int) -> SavedExample:
-    """Cached until the report changes, because `serve` rebuilds its page every two seconds."""
-    minimized = read_results(directory / SHRUNK_DIR) if (directory / SHRUNK_DIR / REPORT).exists() else None
+    """Cached until a file in the directory is replaced, because `serve` rebuilds its page every two seconds."""
+    minimized = read_results(directory / SHRUNK_DIR)
     original = read_results(directory)
     results = minimized or original
     if results is None or results.violation is None:

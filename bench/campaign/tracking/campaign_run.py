@@ -80,8 +80,6 @@ class CampaignRun:
         if not isinstance(row, RerunRow):
             return self.tally.add(row)
         self.reruns.append(row)
-        if row.purpose == "measure":  # An earlier release estimated the rate of a counted failure.
-            return None
         for tracker in self.trackers:
             tracker.add(row)
         for bucket in self.tally.buckets.values():
