@@ -3,6 +3,7 @@
 import os
 import sys
 import webbrowser
+from functools import cache
 from pathlib import Path
 from tempfile import mkdtemp
 
@@ -72,7 +73,7 @@ def _page(directory: Path) -> Path:
     if page.name == REPORT:
         text = run_page(directory)
     elif is_finished(directory):
-        text = campaign_page(directory, _link)
+        text = campaign_page(directory, cache(_link))
     else:
         advice = "follow it with `splitbrain serve`, or continue it with --resume"
         raise RunDirectoryError(f"{directory}: the campaign has not finished: {advice}")

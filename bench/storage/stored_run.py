@@ -1,15 +1,17 @@
-"""Loads a checked run from its directory, without its system and without checking it again."""
+"""Loads a checked run from its directory, without its system."""
 
 import zlib
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import msgspec
 
+from splitbrain.checkers.checker import budget_of
 from splitbrain.checkers.verdict import Dependency, Evidence, Validity, Verdict
-from splitbrain.errors import HistoryError, RunDirectoryError
+from splitbrain.errors import HistoryError, RunDirectoryError, SplitbrainError
 from splitbrain.histories.operation import Operation
 from splitbrain.histories.store import load
 from splitbrain.histories.value import to_value
@@ -22,9 +24,12 @@ from splitbrain.reports.trace.storage import read_trace
 lazy from splitbrain.reports.trace.from_history import trace_of_history
 lazy from splitbrain.reports.trace.from_messages import trace_of_event_log
 
+from ..definition.catalogue import without_loading
 from .file_names import EVENTS, HISTORY, RESULTS
 from .run_directory import Results, read_record, read_servers
 from .saved_runs import decoded
+lazy from ..checking.files.checker_choice import checkers_of_run
+lazy from ..checking.stages import check_in_stages
 
 
 def read_run(directory: Path) -> CheckedRun:
@@ -48,11 +53,20 @@ def read_event_log(directory: Path) -> Trace:
 
 
 def with_violation(results: Results, directory: Path) -> Results:
-    """Migrate results of format 1, which has only the record and the verdicts. Keep them if the history is lost."""
+    """Migrate results of format 1, which has only the record and the verdicts. Keep them if the history is lost.
+
+    Those verdicts lack the expected responses, so a bundled workload's checkers explain the violation again.
+    """
     try:
         run = _checked_run(directory, results.record)
     except RunDirectoryError, HistoryError:
         return results
+    if run.record.grade == "invalid":
+        with without_loading(), suppress(SplitbrainError):
+            if (choice := checkers_of_run(run.history, directory)).is_from_workload:
+                *_, checked = check_in_stages(run.history, choice.checkers, budget_of(None), requested=True)
+                rechecked = replace(run, verdicts=checked.verdicts)
+                run = rechecked if rechecked.violation and rechecked.violation.operation is not None else run
     return msgspec.structs.replace(results, operations=len(run.history), cause=cause(run), violation=run.violation)
 
 

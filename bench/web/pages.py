@@ -44,10 +44,10 @@ def campaign_page(directory: Path, url_of: Callable[[Path], str]) -> str:
     """`url_of` returns the link to a run directory's report. Raises RunDirectoryError if a file cannot be read."""
     # A run's id depends on its system and on the release, so saved runs are recognized by their content.
     saved = filter(None, (load_saved_run(test.parent) for test in sorted(directory.glob(f"*/{TEST}"))))
-    directories = {(run.system, run.bug, run.options, run.seed, run.sentence): run.directory for run in saved}
+    directories = {(run.system, run.bug, run.seed, run.grade, run.operations): run.directory for run in saved}
 
     def locate(row: ResultRow) -> Path | None:
-        return directories.get((row.system, row.bug, row.options, row.seed, row.sentence))
+        return directories.get((row.system, row.bug, row.seed, row.grade, row.counted_operations))
 
     metadata = read_metadata(directory)
     triage = stored_triage(directory, metadata, locate)
