@@ -59,22 +59,17 @@ def frequent_errors(operations: Sequence[Operation]) -> str:
     return ", ".join(f'{number:,} × "{_truncated(error)}"' for error, number in counts.most_common(3))
 
 
-def displayed_error(error: str) -> str:
-    """An operation's error for display. Histories keep the released text of a timeout, so that old runs replay.
+def timeout_error(seconds: float) -> str:
+    """The error of an operation that got no response.
 
-    >>> displayed_error("no answer within 0.25473 s")
+    >>> timeout_error(0.25473)
     'no response within 0.255 s'
     """
-    if error == "no answer within … s":  # Timeouts of different lengths were counted together.
-        return "no response before the timeout"
-    match = re.fullmatch(r"no answer within (\d{1,3}\.\d+) s", error)
-    if match:
-        return f"no response within {float(match[1]):.3g} s"
-    return re.sub(r"^no answer within", "no response within", error)
+    return f"no response within {float(f'{seconds:.3g}'):g} s"
 
 
 def _truncated(error: str) -> str:
-    words = " ".join(displayed_error(error).split())
+    words = " ".join(error.split())
     return words if len(words) <= MAX_ERROR_CHARACTERS else f"{words[: MAX_ERROR_CHARACTERS - 1]}…"
 
 

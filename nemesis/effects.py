@@ -8,7 +8,6 @@ from collections.abc import Iterable, Sequence
 
 from splitbrain.support.units import SECOND
 
-from .display import format_fault_detail
 from .family import UNDISTURBING, type_of
 from .fault import Effect, Fault, Unit
 
@@ -46,7 +45,7 @@ def coverage_name(effect: Effect) -> str:
 
 
 def describe_targets(unit: Unit) -> str:
-    """Describe a fault's targets, as in `s1 | s2 s3 (halves)`."""
+    """Describe a fault's targets, as in `{s1} / {s2, s3}`."""
     return type_of(unit.fault.family).describe(unit)
 
 
@@ -55,7 +54,6 @@ def describe_effect(effect: Effect) -> str:
     if effect.started is None:
         return f"{effect.family}: never fired"
     until = "on" if effect.stopped is None else f"to {effect.stopped / SECOND:.3f} s"
-    note = f" ({format_fault_detail(effect.downgraded)})" if effect.downgraded else ""
+    note = f" ({effect.downgraded})" if effect.downgraded else ""
     note += f"; {effect.place.server} {effect.place.words}" if effect.place else ""
-    targets = format_fault_detail(effect.detail)
-    return f"{effect.family} {targets} from {effect.started / SECOND:.3f} s {until}: {effect.done}{note}"
+    return f"{effect.family} {effect.detail} from {effect.started / SECOND:.3f} s {until}: {effect.done}{note}"

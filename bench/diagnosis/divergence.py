@@ -11,6 +11,7 @@ from splitbrain.errors import SplitbrainError
 from splitbrain.histories.operation import Operation
 from splitbrain.histories.store import load
 from splitbrain.reports.formatting.text import format_response, keyed_request, printable
+from splitbrain.reports.model.migration import migrated_history
 from splitbrain.support.units import SECOND
 
 from ..runtimes.arch.host import can_trap_cycle_counter
@@ -38,7 +39,7 @@ class RunObservation:
         operations: Sequence[Operation] = ()
         calls = b""
         with suppress(SplitbrainError):
-            operations = load(directory / HISTORY).operations
+            operations = migrated_history(load(directory / HISTORY)).operations
         with suppress(OSError):
             calls = (directory / CALLS).read_bytes()
         return cls(operations, calls)

@@ -13,6 +13,7 @@ from collections.abc import Callable, Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
+from splitbrain.checkers.stats import timeout_error
 from splitbrain.errors import ContractError, HistoryError, SplitbrainError
 from splitbrain.histories.event import Completion, Invocation, with_pause
 from splitbrain.histories.journal import Journal
@@ -166,7 +167,7 @@ class ClientPool:
                 if is_healed:
                     self._extended_timeouts.record_timeout(pending.op)
                 waited = (now - pending.op.time) / SECOND
-                self._complete(operation, "info", None, f"no answer within {waited:g} s", now)
+                self._complete(operation, "info", None, timeout_error(waited), now)
 
     def renew(self, thread: int) -> None:
         """Give a thread a new client and an unused process number. Process p belongs to thread `p % clients`."""

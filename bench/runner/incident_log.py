@@ -1,16 +1,14 @@
 """Records the events of a run other than operations: faults, crashes, lost hosts and broken invariants.
 
-`encodable` escapes text that is not valid UTF-8. Histories store messages in `released_wording`, which stays the same
-across releases.
+`encodable` escapes text that is not valid UTF-8.
 """
 
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.histories.journal import Journal
 from splitbrain.nemesis.effects import new_effect
 from splitbrain.nemesis.fault import Unit
-from splitbrain.reports.formatting.crash_text import with_fatal_line, without_first_records
+from splitbrain.reports.formatting.crash_text import with_fatal_line
 from splitbrain.reports.formatting.text import encodable
-from splitbrain.reports.model.causes import in_cause_wording
 from splitbrain.reports.model.record import Crash, Finding
 
 from ..runtimes.actions import (
@@ -57,8 +55,7 @@ class IncidentLog:
     def host_lost(self, server: str, reason: str, now: int) -> None:
         reason = encodable(reason)
         self.lost_hosts.append(f"{server} was lost: {reason}")
-        detail = in_cause_wording(reason)
-        self._journal.write(NemesisEvent(what="lost", time=now, targets=(server,), detail=detail))
+        self._journal.write(NemesisEvent(what="lost", time=now, targets=(server,), detail=reason))
 
     def crashed(self, event: Crashed, now: int, run_started_at: int) -> None:
         time = min(now, max(now - event.age, run_started_at))  # A report from the startup gets the time 0.
@@ -78,5 +75,4 @@ class IncidentLog:
         )
         self.crashes.append(crash)
         targets = (event.node,) if event.node else ()
-        detail = in_cause_wording(without_first_records(crash.sentence, crash.log))
-        self._journal.write(NemesisEvent(what="crash", time=time, targets=targets, detail=detail))
+        self._journal.write(NemesisEvent(what="crash", time=time, targets=targets, detail=crash.sentence))

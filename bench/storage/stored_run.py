@@ -19,6 +19,7 @@ from splitbrain.reports.events.files import open_text
 from splitbrain.reports.events.schema import Trace
 from splitbrain.reports.model.checked_run import CheckedRun
 from splitbrain.reports.model.failure import cause
+from splitbrain.reports.model.migration import migrated_history
 from splitbrain.reports.model.record import RunRecord
 from splitbrain.reports.trace.storage import read_trace
 lazy from splitbrain.reports.trace.from_history import trace_of_history
@@ -75,7 +76,7 @@ def _checked_run(directory: Path, record: RunRecord | None) -> CheckedRun:
     damaged = f"{directory / RESULTS}: missing or damaged: `splitbrain replay` records the run again"
     if record is None or results is None:
         raise RunDirectoryError(damaged)
-    history = load(directory / HISTORY)
+    history = migrated_history(load(directory / HISTORY))
     operations = {operation.index: operation for operation in history.operations}
     try:
         return CheckedRun(record, history, [verdict.restored(operations) for verdict in results.verdicts])

@@ -51,7 +51,7 @@ class DiskLoss(StorageFault):
         if reason := super().needed_data(name, cluster):
             return reason
         is_spare = cluster.spare_disk is None or cluster.spare_disk(cluster.up, name)
-        return "" if is_spare else f"the disk of {name} cannot be spared now"
+        return "" if is_spare else f"the system cannot survive losing {name}'s disk now"
 
     def damage_disk(self, name: str, effect: Effect, run: Injection) -> Sequence[Loss]:
         if run.primitives.power:  # An adapter's server.

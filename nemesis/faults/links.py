@@ -28,6 +28,8 @@ MESSAGE_SHAPES: Final[Mapping[str, Callable[[bool, bool], bool]]] = {
 """For each message fault shape, a filter on (sender is a client, receiver is a client). Two clients never talk."""
 CANNOT_HOLD: Final = "this network cannot hold data: use --mode real with --network namespaces or proxies"
 
+_ONE_WAY_SHAPES: Final = ("", "mute", "deaf", "deaf-clients", "deaf-fully")
+
 
 class LinkFault(FaultType):
     enabled_by = (("cut", True),)
@@ -66,7 +68,7 @@ class LinkFault(FaultType):
         protected = {name for name in servers if not (targeting.beyond_tolerance or targeting.tolerance_of(name).cut)}
         spared = [name for name in sorted(protected) if any(name in link for link in grudge)]
         allowed = tuple(filter(protected.isdisjoint, grudge)) if spared else grudge
-        downgraded = f"not the links of {' '.join(spared)}, which the system relies on" if spared else ""
+        downgraded = f"excluding the links of {' '.join(spared)}, which the system relies on" if spared else ""
         return Unit(fault=fault, grudge=allowed, chosen=nodes.chosen, downgraded=downgraded)
 
     def links(self, nodes: Nodes, shape: str, random: Random) -> Grudge:
@@ -119,7 +121,10 @@ class Partition(LinkFault):
 
     def describe_links(self, unit: Unit) -> str:
         suffix = REJECTING_SUFFIX if unit.fault.reject else ""
-        return f"{describe_cut(unit.grudge)} ({unit.fault.shape or 'one way'}){suffix}"
+        if sides(unit.grudge):
+            return describe_cut(unit.grudge) + suffix
+        shape = "one way" if unit.fault.shape in _ONE_WAY_SHAPES else unit.fault.shape
+        return f"{describe_cut(unit.grudge)} ({shape}){suffix}"
 
     def start(self, unit: Unit, effect: Effect, run: Injection) -> None:
         if unit.fault.reject:  # The network needs the whole fault for this.
@@ -153,10 +158,10 @@ TYPES: Final = (Partition(), LinkHold())
 
 @lru_cache(64)
 def describe_cut(links: Grudge) -> str:
-    """Summarize cut links: `s1 | s2 s3` for a partition, `s2 s3 → s1` for a one-way cut, or else as pairs."""
+    """Summarize cut links: `{s1} / {s2, s3}` for a partition, `s2 s3 → s1` for a one-way cut, or else as pairs."""
     components = sides(links)
     if components:
-        return " | ".join(" ".join(side) for side in components)
+        return " / ".join(f"{{{', '.join(side)}}}" for side in components)
     senders = sorted({src for src, _ in links})
     receivers = sorted({dst for _, dst in links})
     if len(links) == len(senders) * len(receivers):  # Every sender is cut off from every receiver.

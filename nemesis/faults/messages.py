@@ -50,7 +50,7 @@ class UnreliableDelivery(MessageFault):
         )
 
     def excluding_guarantee(self, model: FaultModel) -> str:
-        return "links lose and repeat nothing here" if model.reliable else ""
+        return "the fault model has reliable links" if model.reliable else ""
 
 
 class MessageLoss(UnreliableDelivery):
@@ -101,7 +101,7 @@ class OldMessages(MessageFault):
 
     def excluding_guarantee(self, model: FaultModel) -> str:
         is_ordered = (model.reliable or model.fifo) and not model.sockets
-        return "links keep the order of messages here" if is_ordered else ""
+        return "the fault model has FIFO links" if is_ordered else ""
 
 
 TYPES: Final = (MessageLoss(), MessageDuplication(), MessageDelay(), MessageHold(), OldMessages())

@@ -34,7 +34,7 @@ class RequestFault(LinkFault):
 
     def describe_links(self, unit: Unit) -> str:
         fault = unit.fault
-        noun = "answer" if fault.shape == "replies" else "request"
+        noun = "response" if fault.shape == "replies" else "request"
         share = f"{fault.rate:.0%} of the {noun}s" if fault.rate else f"one {noun}"
         preposition = " to" if fault.shape == "replies" else ""
         kind = f"{preposition} `{fault.type}`" if fault.type else ""

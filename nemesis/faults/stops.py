@@ -70,7 +70,7 @@ class Stop(FaultType):
 
         nodes, reason = self.admit(chosen, cluster, model)
         if nodes or not reason:
-            return Unit(fault=fault, nodes=nodes, chosen=nodes, downgraded=reason and f"no more, since {reason}")
+            return Unit(fault=fault, nodes=nodes, chosen=nodes, downgraded=reason and f"limited, since {reason}")
         for weaker in self.fallbacks:
             nodes, _ = weaker.admit(chosen, targeting.cluster, model)
             if nodes:
@@ -114,7 +114,7 @@ class Stop(FaultType):
         if name not in cluster.groups:
             return f"{name} is not a server"
         if name not in cluster.up:
-            return f"{name} is down already"
+            return f"{name} is already down"
         if model is None:
             return ""
         group = GroupState.around(name, cluster, model)
@@ -156,7 +156,7 @@ class Stop(FaultType):
                 nodes.append(name)
                 cluster = self.state_after(name, cluster)
         chosen = tuple(sorted(nodes))
-        downgraded = "" if nodes else "no further server may be away"
+        downgraded = "" if nodes else "no further server may be unavailable"
         return Unit(fault=fault, nodes=chosen, chosen=chosen, downgraded=downgraded)
 
 
@@ -181,7 +181,7 @@ class Pause(Stop):
 
     def rejection(self, name: str, cluster: ClusterState, model: FaultModel | None) -> str:
         if name in cluster.up and name in cluster.paused:
-            return f"{name} is paused already"
+            return f"{name} is already paused"
         return super().rejection(name, cluster, model)
 
     def exceeded_limit(self, name: str, group: GroupState, cluster: ClusterState) -> str:
@@ -226,7 +226,7 @@ class Termination(Stop):
 
     def needed_data(self, name: str, cluster: ClusterState) -> str:
         is_spare = cluster.spare is None or cluster.spare(cluster.up, name)
-        return "" if is_spare else f"the memory of {name} cannot be spared now"
+        return "" if is_spare else f"the system cannot survive losing {name}'s memory now"
 
     def state_after(self, name: str, cluster: ClusterState) -> ClusterState:
         return replace(
@@ -257,7 +257,7 @@ class Termination(Stop):
         maximum = self.limit(group.tolerance)
         if not maximum:
             return f"the system's `Tolerance` has {self.name}=0: raise that, or use --beyond-tolerance"
-        return f"only {maximum} of {group.label} may be away at once" if len(group.unavailable) > maximum else ""
+        return f"only {maximum} of {group.label} may be unavailable at once" if len(group.unavailable) > maximum else ""
 
 
 class Kill(Termination):
@@ -289,7 +289,7 @@ class Crash(Termination):
         # A server that lost its disk counts as crashed, because it may need all the others to recover.
         failed = (group.members & (cluster.crashed | cluster.lost)) - {name}
         maximum = self.limit(group.tolerance)
-        return f"only {maximum} of {group.label} may stop for good or lose a disk" if len(failed) >= maximum else ""
+        return f"only {maximum} of {group.label} may fail permanently or lose a disk" if len(failed) >= maximum else ""
 
 
 TYPES: Final = (Kill(), Pause(), Crash())

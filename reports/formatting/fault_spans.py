@@ -6,7 +6,6 @@ from dataclasses import dataclass
 from typing import Final
 
 from splitbrain.histories.event import NemesisEvent
-from splitbrain.nemesis.display import format_fault_detail
 from splitbrain.nemesis.fault import NO_TARGET, Effect
 lazy from splitbrain.nemesis.family import PERMANENT
 
@@ -67,7 +66,7 @@ def active[S: Span](faults: Iterable[S], first: int, last: int) -> tuple[S, ...]
 
 def describe_span(fault: Span, clock: TimeFormat) -> str:
     """Format a fault with its targets and times, as in `partition {s1} / {s2, s3} (0.500–2.000 s)`."""
-    detail = truncate_text(format_fault_detail(fault.detail) or ", ".join(fault.targets), 200)
+    detail = truncate_text(fault.detail or ", ".join(fault.targets), 200)
     return (
         f"{' '.join(filter(None, (sanitize_text(fault_name(fault.family)), detail)))} "
         f"({clock.between(fault.start, fault.stop)})"

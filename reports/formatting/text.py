@@ -5,7 +5,6 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 lazy from json import dumps
 
-from splitbrain.checkers.stats import displayed_error
 from splitbrain.histories.operation import Operation, Value
 
 from .implied_values import READS, WRITERS
@@ -201,13 +200,14 @@ def is_timed_out(operation: Operation) -> bool:
     """Return whether the client timed out. A read is then recorded as `fail`, although no server rejected it."""
     if operation.outcome == "ok" or (operation.outcome == "fail" and operation.f not in READS):
         return False
-    # Matches `timed out`, `TimeoutError: read timed out`, `ReadTimeout` and `no answer`.
-    return bool(re.match(r"(?i)(\w*timeout\w*: )?(\w+ )?timed out|\w*timeout\w*$|no answer", operation.error or ""))
+    # Matches `timed out`, `TimeoutError: read timed out`, `ReadTimeout`, `no answer` and our own timeout.
+    pattern = r"(?i)(\w*timeout\w*: )?(\w+ )?timed out|\w*timeout\w*$|no answer|no response within"
+    return bool(re.match(pattern, operation.error or ""))
 
 
 def error_of(operation: Operation, limit: int = 200) -> str:
-    """Return the operation's error, safe to print, or "" if it has none. A timeout's duration is rounded."""
-    return sanitize_text(displayed_error(operation.error or ""), limit)
+    """Return the operation's error, safe to print, or "" if it has none."""
+    return sanitize_text(operation.error or "", limit)
 
 
 def variant(bug: str | None, options: Iterable[tuple[str, str]]) -> str:

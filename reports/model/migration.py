@@ -1,13 +1,17 @@
-"""Fills in the fields that earlier releases stored only as text. Only the readers of stored files use this module.
+"""Updates the fields and the wording that earlier releases stored. Only the readers of stored files use this module.
 
 Each function leaves current data unchanged. The patterns describe released files, so they never follow a rewording.
 """
 
+import dataclasses
 import re
 from collections.abc import Sequence
 from typing import Any, Final
 
 from msgspec.structs import replace
+
+from splitbrain.checkers.stats import timeout_error
+from splitbrain.histories.history import History
 
 from ..events.rows import Cells
 from .causes import finder_of, operation_of, origin_of
@@ -29,6 +33,36 @@ _DOUBTS_IN_WARNINGS: Final[dict[Doubt, str]] = {
 }
 _AT: Final = r"at (?:[\d.]+ s\b|(?:time|event) -?\d+(?:\.\d+)?|\d\d:[\d:]+\.\d+)"
 _TIMES: Final = re.compile(rf'("(?:[^"\\]|\\.)*")| \({_AT}, {_AT}\)| {_AT}')
+_FAULT_PHRASES: Final = (
+    (r"no more, since", "limited, since"),
+    (r"the (memory|disk) of (\S+) cannot be spared now", r"the system cannot survive losing \2's \1 now"),
+    (r"is (down|paused) already", r"is already \1"),
+    (r"may be away", "may be unavailable"),
+    (r"may stop for good", "may fail permanently"),
+    (r"links keep the order of messages here", "the fault model has FIFO links"),
+    (r"links lose and repeat nothing here", "the fault model has reliable links"),
+    (r"every clock that may go wrong is wrong already", "all eligible clocks are already skewed"),
+    (r"the operation before was not done", "the previous operation did not complete"),
+    (r"not the links of", "excluding the links of"),
+    (r"^(one|\d+% of the) answer", r"\1 response"),
+    (r"\((?:mute|deaf|deaf-clients|deaf-fully)\)", "(one way)"),
+)
+_SIDES: Final = re.compile(r"^([\w/. -]+(?: \| [\w/. -]+?)+)(?: \((?!rejecting)[\w-]+\))?(?=[;,]| \(|$)")
+"""The sides of a partition and its shape, as in `s1 | s2 s3 (isolate)`."""
+_TIMEOUT: Final = re.compile(r"no answer within (\d+(?:\.\d+)?) s")
+
+
+def migrated_history(history: History) -> History:
+    """Reword the timeouts and fault details that releases up to 0.13 wrote into a run's history."""
+    operations = [
+        replace(op, error=timeout_error(float(match[1]))) if (match := _TIMEOUT.fullmatch(op.error or "")) else op
+        for op in history.operations
+    ]
+    nemesis = [
+        replace(event, detail=_fault_detail(event.detail)) if event.what == "start" and event.detail else event
+        for event in history.nemesis
+    ]
+    return dataclasses.replace(history.with_operations(operations), nemesis=tuple(nemesis))
 
 
 def migrated_record(record: RunRecord) -> RunRecord:
@@ -40,6 +74,10 @@ def migrated_record(record: RunRecord) -> RunRecord:
         facts=tuple(
             ("mode", value.replace("local", "real", 1)) if name == "world" else (name, value)
             for name, value in record.facts
+        ),
+        effects=tuple(
+            replace(effect, detail=_fault_detail(effect.detail), downgraded=_fault_detail(effect.downgraded))
+            for effect in record.effects
         ),
         server_count=record.server_count or (int(servers[1]) if servers else 0),
         story=record.story and _migrated_summary(record.story),
@@ -89,6 +127,19 @@ def failure_name(cause: str, found_by: Sequence[str] = ()) -> str:
     if operation_of(cause):
         return reason
     return cause if "…" not in reason and len(reason.split()) <= MAX_TERM_WORDS else finder
+
+
+def _fault_detail(detail: str) -> str:
+    """Reword a `detail` or `downgraded` text of a release up to 0.13.
+
+    >>> _fault_detail("s1 | s2 vs (isolate)")
+    '{s1} / {s2, vs}'
+    """
+    if match := _SIDES.match(detail):
+        detail = " / ".join(f"{{{', '.join(side.split())}}}" for side in match[1].split(" | ")) + detail[match.end() :]
+    for phrase, replacement in _FAULT_PHRASES:
+        detail = re.sub(phrase, replacement, detail)
+    return detail
 
 
 def _migrated_summary(summary: TraceSummary) -> TraceSummary:

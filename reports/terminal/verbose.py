@@ -10,7 +10,6 @@ from typing import Final
 from splitbrain.checkers.anomaly_names import anomaly_name
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.history import History
-from splitbrain.nemesis.display import format_fault_detail
 lazy from splitbrain.histories.timings import timings_of
 
 from ..formatting.labels import display_facts, fault_name, verdict_label, verdict_name
@@ -248,8 +247,8 @@ def _faults(record: RunRecord, history: History) -> Iterator[Line]:
     rows = [("faults", "targets", "active", "effect")]
     for effect in record.effects[:MAX_FAULTS]:
         # `done` reads like `3 nodes killed`. `downgraded` says why the fault did less than was planned.
-        result = effect.done + (f" ({format_fault_detail(effect.downgraded)})" if effect.downgraded else "")
-        targets = truncate_text(format_fault_detail(effect.detail), 80) or ", ".join(effect.targets) or "–"
+        result = effect.done + (f" ({effect.downgraded})" if effect.downgraded else "")
+        targets = truncate_text(effect.detail, 80) or ", ".join(effect.targets) or "–"
         rows.append(
             (
                 f"{fault_name(effect.family)} #{effect.unit}",

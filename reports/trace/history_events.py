@@ -4,7 +4,6 @@ from typing import Final
 
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.histories.operation import Operation
-from splitbrain.nemesis.display import format_fault_detail
 
 from ..events.schema import CLIENT_ERROR, TRACEBACK, Event
 from ..formatting.labels import fault_name
@@ -61,12 +60,8 @@ def nemesis_event(event: NemesisEvent) -> Event:
 
 
 def fault_text(family: str, detail: str) -> str:
-    """Format a fault with its targets. The sides of a partition are shown as sets.
-
-    >>> fault_text("partition", "s1 | s2 vs (isolate)")
-    'partition {s1} / {s2, vs}'
-    """
-    return f"{fault_name(family)} {format_fault_detail(detail)}".strip()
+    """Format a fault with its targets."""
+    return f"{fault_name(family)} {detail}".strip()
 
 
 def finding_event(finding: Finding) -> Event:

@@ -44,10 +44,10 @@ def test_inconclusive_reason_quotes_the_most_common_errors() -> None:
 
 
 def test_the_three_commonest_errors_are_named_if_a_tenth_of_the_operations_failed() -> None:
-    told = [*(f"no answer within 1.00{n} s" for n in range(5)), *["HTTP 503"] * 3, *["HTTP 429"] * 2, "rare"]
+    told = [*(f"no response within 1.00{n} s" for n in range(5)), *["HTTP 503"] * 3, *["HTTP 429"] * 2, "rare"]
     failed = [replace(history(("read", "fail")).operations[0], error=error) for error in told]
     ok = history(("read", "ok")).operations
-    errors = '; errors: 5 × "no response before the timeout", 3 × "HTTP 503", 2 × "HTTP 429"'
+    errors = '; errors: 5 × "no response within … s", 3 × "HTTP 503", 2 × "HTTP 429"'
     assert errors_suffix([*failed, *ok * 99]) == errors
     assert errors_suffix([*failed, *ok * 100]) == ""
 

@@ -32,12 +32,12 @@ def test_a_run_is_inert_if_faults_were_planned_and_none_had_an_effect() -> None:
 @pytest.mark.parametrize(
     ("shape", "phrase"),
     [
-        ("halves", "s1 s2 | s3 s4"),
-        ("isolate", "s1 | s2 s3 s4"),
-        ("isolate-fully", "c0 s2 s3 s4 | s1"),
+        ("halves", "{s1, s2} / {s3, s4}"),
+        ("isolate", "{s1} / {s2, s3, s4}"),
+        ("isolate-fully", "{c0, s2, s3, s4} / {s1}"),
         ("deaf", "s2 s3 s4 → s1"),
         ("mute", "s1 → c0 s2 s3 s4"),
-        ("clients", "c0 | s1"),
+        ("clients", "{c0} / {s1}"),
         ("deaf-clients", "s1 → c0"),
     ],
 )
@@ -65,7 +65,7 @@ def test_effect_descriptions() -> None:
     parted.count, parted.stopped = 34, 1_900_000_000
     assert describe_effect(parted) == "partition {s1} / {s2, s3} from 1.200 s to 1.900 s: 34 messages dropped"
     killed = new_effect(
-        Unit(fault=KILL, nodes=("s1",), downgraded="no more, since only 1 of the 3 servers may be down at once"), 0
+        Unit(fault=KILL, nodes=("s1",), downgraded="limited, since only 1 of the 3 servers may be down at once"), 0
     )
     assert describe_effect(killed) == (
         "kill s1 from 0.000 s on: 1 node killed (limited, since only 1 of the 3 servers may be down at once)"

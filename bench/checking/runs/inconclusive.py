@@ -16,7 +16,6 @@ from msgspec.structs import replace
 
 from splitbrain.checkers.stats import MIN_INVOCATIONS
 from splitbrain.histories.history import History
-from splitbrain.nemesis.display import format_fault_detail
 from splitbrain.nemesis.effects import none_had_effect
 from splitbrain.nemesis.fault import Effect, Fault, Trigger
 from splitbrain.reports.formatting.text import duration, pluralize
@@ -78,7 +77,7 @@ def ineffective_faults_reason(
     if none_had_effect(plan, effects):
         planned = "1 fault was planned, but it" if len(plan) == 1 else f"{len(plan)} faults were planned, but none"
         # `downgraded` says how a fault was weakened to stay within the fault model.
-        reason = next((f": {format_fault_detail(effect.downgraded)}" for effect in effects if effect.downgraded), "")
+        reason = next((f": {effect.downgraded}" for effect in effects if effect.downgraded), "")
         reason = reason or next(map(_unreached_point_advice, filter(_waits_for_point, plan)), "")
         sentence = f"{planned} had {'no' if len(plan) == 1 else 'an'} effect{reason}"
         return InconclusiveReason(sentence, "no-fault-effect", "inert")

@@ -10,7 +10,6 @@ an `Effect`, which records its outcome: `started` is None if it never fired.
 from collections import defaultdict
 from collections.abc import Iterator
 
-from splitbrain.nemesis.display import format_fault_detail
 from splitbrain.nemesis.fault import Effect, Fault, Trigger
 from splitbrain.nemesis.selection import NONE, SWARM, families_named
 from splitbrain.reports.model.caveat import Caveat
@@ -94,10 +93,7 @@ def _weakened_in_schedule(run: RunMetrics) -> str:
         return ""
     # `downgraded` describes how a fault was weakened to stay within the system's fault model.
     weakened = (effect for effect in run.finished.effects if effect.downgraded)
-    changes = [
-        f"fault {effect.unit} ({effect.family}) was limited: {format_fault_detail(effect.downgraded)}"
-        for effect in weakened
-    ]
+    changes = [f"fault {effect.unit} ({effect.family}) was limited: {effect.downgraded}" for effect in weakened]
     changes += refusal_advice(run)
     if changes and not run.test.beyond_tolerance:
         changes.append("--beyond-tolerance lifts the limits of the fault model")

@@ -23,7 +23,6 @@ from functools import partial
 from statistics import median_low
 from typing import Final
 
-from splitbrain.checkers.stats import displayed_error
 from splitbrain.histories.event import Completion, Invocation
 from splitbrain.histories.operation import Value
 from splitbrain.nemesis.family import PERMANENT
@@ -298,7 +297,7 @@ class Recovery:
         elif self._keyed is not None and probes.has_passed_any and None not in probes.missed_keys:
             yield f"affected {format_keys(list(probes.missed_keys))}"
         if error := probes.most_common_error:
-            yield f"most common client error: {displayed_error(error)}"
+            yield f"most common client error: {error}"
 
     def _has_failed(self, absence: Absence) -> bool:
         """Return whether probes were missed, although some client's own server was still available."""

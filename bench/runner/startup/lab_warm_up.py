@@ -4,7 +4,6 @@ from collections.abc import Iterator
 from dataclasses import replace
 from itertools import repeat
 
-from splitbrain.checkers.stats import displayed_error
 from splitbrain.histories.event import Completion, Invocation
 from splitbrain.reports.model.record import Liveness
 from splitbrain.support.units import SECOND
@@ -53,7 +52,7 @@ class LabWarmUp(StoreWarmUp):
 
     def _give_up(self, label: str, first: Invocation, latest: Completion | None) -> None:
         summary = f"client {first.node}: no {label} succeeded within {self.time_limit / SECOND:g} s"
-        note = f"last client error: {displayed_error(error_text(latest))}"
+        note = f"last client error: {error_text(latest)}"
         self.problem = f"{summary}; {note}"
         if self._timeout < TIMEOUT_NS:  # Each timeout restarts the clerk, so a short one can starve a correct solution.
             self.problem = f"before any fault, {self.problem}. Run again without --timeout"

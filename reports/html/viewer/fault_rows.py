@@ -7,7 +7,6 @@ from collections.abc import Sequence
 
 import msgspec
 
-from splitbrain.nemesis.display import format_fault_detail
 from splitbrain.nemesis.fault import Effect
 
 from ...formatting.fault_spans import Span
@@ -51,10 +50,10 @@ def _effect_row(effect: Effect, clock: TimeFormat) -> FaultRow:
     return FaultRow(
         unit=effect.unit,
         family=effect.family,
-        targets=format_fault_detail(effect.detail) or ", ".join(effect.targets),
+        targets=effect.detail or ", ".join(effect.targets),
         active=clock.between(effect.started, effect.stopped),
         effect=effect.done,
-        remark=format_fault_detail(effect.downgraded),
+        remark=effect.downgraded,
     )
 
 
@@ -62,8 +61,8 @@ def _span_row(fault: Span, clock: TimeFormat) -> FaultRow:
     return FaultRow(
         unit=fault.unit,
         family=fault.family,
-        targets=", ".join(fault.targets) or format_fault_detail(fault.detail),
+        targets=", ".join(fault.targets) or fault.detail,
         active=clock.between(fault.start, fault.stop),
         effect="",
-        remark=format_fault_detail(fault.detail) if fault.targets else "",
+        remark=fault.detail if fault.targets else "",
     )

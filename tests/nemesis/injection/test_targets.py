@@ -90,7 +90,7 @@ def test_a_group_that_tolerates_nothing_is_not_drawn() -> None:
 def test_targets_beyond_the_tolerance_are_omitted() -> None:
     unit = run(fault("kill", "all"))
     assert len(unit.nodes) == 1
-    assert unit.downgraded == "no more, since only 1 of the 5 in group servers may be down at once"
+    assert unit.downgraded == "limited, since only 1 of the 5 in group servers may be down at once"
     assert unit.fault.family == "kill"
 
 
@@ -130,7 +130,7 @@ def test_a_forbidden_kill_becomes_a_pause_if_allowed() -> None:
 def test_a_node_with_irreplaceable_state_is_not_killed() -> None:
     unit = run(fault("kill", "s1"), replace(CLUSTER, spare=lambda up, node: node != "s1"))
     assert (unit.fault.family, unit.nodes) == ("pause", ("s1",))
-    assert unit.downgraded == "instead of kill, since the memory of s1 cannot be spared now"
+    assert unit.downgraded == "instead of kill, since the system cannot survive losing s1's memory now"
 
 
 def test_spare_hook_sees_nodes_killed_by_the_same_fault() -> None:
@@ -139,14 +139,14 @@ def test_spare_hook_sees_nodes_killed_by_the_same_fault() -> None:
 
     unit = run(fault("kill", "s1,s2"), replace(CLUSTER, spare=one_must_stay), model(kill=2))
     assert unit.nodes == ("s1",)
-    assert unit.downgraded == "no more, since the memory of s2 cannot be spared now"
+    assert unit.downgraded == "limited, since the system cannot survive losing s2's memory now"
 
 
 def test_links_of_a_group_that_may_not_be_cut_are_left_alone() -> None:
     unit = run(fault("partition", "s1", "isolate"), tolerates=model(cut=False))
     assert all("vs" not in link for link in unit.grudge)
     assert len(unit.grudge) == 8
-    assert unit.downgraded == "not the links of vs, which the system relies on"
+    assert unit.downgraded == "excluding the links of vs, which the system relies on"
 
 
 def test_message_faults_act_on_the_links_of_their_targets() -> None:
@@ -158,7 +158,7 @@ def test_message_faults_act_on_the_links_of_their_targets() -> None:
     assert all("s1" in link for link in some)
 
 
-@pytest.mark.parametrize(("on", "phrase"), [("c0", "c0 is not a server"), ("s1", "s1 is down already")])
+@pytest.mark.parametrize(("on", "phrase"), [("c0", "c0 is not a server"), ("s1", "s1 is already down")])
 def test_unkillable_targets_are_reported(on: str, phrase: str) -> None:
     cluster = replace(CLUSTER, up=frozenset(GROUPS) - {"s1"})
     assert run(fault("kill", on), cluster).downgraded == phrase

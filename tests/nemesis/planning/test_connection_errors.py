@@ -13,7 +13,6 @@ from splitbrain.bench.definition.test import as_data
 from splitbrain.bench.runner.preparation import plan_of, prepare
 from splitbrain.bench.shrinking.rejections import without_rejections
 from splitbrain.bench.shrinking.resets import FREQUENT_RATE, with_frequent_resets
-from splitbrain.nemesis.display import format_fault_detail
 from splitbrain.nemesis.effects import describe_targets
 
 REJECTING = Fault(unit=0, family="partition", shape="isolate", on="one", at="1s", lasts="1s", reject=True)
@@ -58,10 +57,7 @@ def test_an_impossible_rejection_is_refused(fault: Fault) -> None:
 
 
 def test_reports_name_the_choice() -> None:
-    assert (
-        format_fault_detail(describe_targets(Unit(fault=REJECTING, grudge=(("a", "b"), ("b", "a")))))
-        == "{a} / {b} (rejecting)"
-    )
+    assert describe_targets(Unit(fault=REJECTING, grudge=(("a", "b"), ("b", "a")))) == "{a} / {b} (rejecting)"
 
 
 def test_shrinking_keeps_only_the_rejections_that_the_failure_needs() -> None:

@@ -146,7 +146,7 @@ def test_the_torn_write_and_its_restart_are_shown_among_many_faults() -> None:
 
 @pytest.mark.parametrize(
     ("outcome", "error"),
-    [("fail", "timed out"), ("info", "no answer within 2 s"), ("fail", "no connection: refused"), ("info", "lost")],
+    [("fail", "timed out"), ("info", "no response within 2 s"), ("fail", "no connection: refused"), ("info", "lost")],
 )
 def test_no_response_is_drawn_from_a_server_that_may_have_sent_nothing(outcome: Outcome, error: str) -> None:
     history = build([(0, "read", None, None, outcome, 10, 20)], error=error)

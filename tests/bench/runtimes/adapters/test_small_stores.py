@@ -162,7 +162,9 @@ def test_a_store_with_a_lone_primary_starts_with_crash_points_and_gets_walks():
 def test_churn_stays_within_its_group():
     test = Test(system="lagging_store:grouped", seed=1, faults="partition", clients=3)
     result = run(with_churn_plan(test, 4))
-    isolated = [each.detail.removesuffix(" (isolate)").split(" | ") for each in result.record.effects]
+    isolated = [
+        [side.strip("{}").replace(",", "") for side in each.detail.split(" / ")] for each in result.record.effects
+    ]
     assert result.grade == "valid"
     assert len(isolated) == 4
     assert all(min(sides, key=len) in ("b1", "b2", "b3") for sides in isolated)

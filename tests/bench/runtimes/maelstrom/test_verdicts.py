@@ -102,7 +102,7 @@ def test_the_node_with_most_peer_requests_is_assumed_to_lead() -> None:
     cut = Fault(unit=0, family="partition", at=when, lasts=60 * SECOND, on="primaries", shape="isolate")
     result = run_node("echo.py leads", "echo", faults="partition", schedule=(cut,), options=(("latency", "0ms"),))
     (effect,) = result.record.effects
-    assert effect.detail == "n0 n2 n3 n4 | n1 (isolate)"
+    assert effect.detail == "{n0, n2, n3, n4} / {n1}"
 
 
 @pytest.mark.slow

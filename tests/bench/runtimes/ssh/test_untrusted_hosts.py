@@ -129,6 +129,6 @@ def test_full_node_state_is_requested_only_locally() -> None:
         unit = Driver(there).begin("kill", "s1")
         assert (unit.fault.family, unit.downgraded) == (
             "pause",
-            "instead of kill, since the memory of s1 cannot be spared now",
+            "instead of kill, since the system cannot survive losing s1's memory now",
         )
         assert "remote hosts do not send" in there.record().warnings[0]
