@@ -18,7 +18,6 @@ from splitbrain.bench.cli.series import Series
 from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.storage.run_directory import find_run, read_results
 from splitbrain.bench.web.index import RunIndex
-from splitbrain.compat.stored_text import title
 from splitbrain.reports.model.violation import Violation
 
 BUG = ("ping_pong", "--bug", "previous-ping", "--faults", "none")
@@ -191,20 +190,6 @@ def test_git_ignores_only_a_folder_of_runs_that_the_command_created(printed):
     assert Path("runs/.gitignore").read_text() == "*\n"
     printed(0, "run", "ping_pong", "--seed", 1, "--runs-dir", ".")
     assert not Path(".gitignore").exists()
-
-
-@pytest.mark.parametrize(
-    ("cause", "shown"),
-    [
-        ("linearizable: stale read, of read", "stale read"),
-        ("linearizable: lost write, of cas", "lost write, seen by cas"),
-        ("vacuous: hardly anything succeeded under faults: … of …", "too few operations succeeded under faults"),
-        ("inert: … faults were planned, and not one had an effect", "no fault had an effect"),
-        ("one-vote: … has voted", "one-vote: … has voted"),
-    ],
-)
-def test_failure_groups_have_readable_names(cause, shown):
-    assert title(cause) == shown
 
 
 def test_the_list_of_runs_fits_80_columns(printed):

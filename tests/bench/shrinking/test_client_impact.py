@@ -14,11 +14,8 @@ from splitbrain.bench.shrinking import client_impact, stored_run
 from splitbrain.bench.shrinking.client_impact import find_client_impact
 from splitbrain.bench.storage.stored_run import read_run
 from splitbrain.bench.time_budget import TimeBudget
-from splitbrain.compat.former_causes import former_causes
 from splitbrain.errors import UsageError
-from splitbrain.reports.formatting.normalize import normalize_message
 from splitbrain.reports.model.failure import failure_of
-from splitbrain.systems.store_words import command_in_words
 
 
 @pytest.fixture(scope="module")
@@ -90,12 +87,3 @@ def test_an_unsuccessful_search_reports_its_effort(monkeypatch):
     carried, sentence = find_client_impact(harmless, Investigation(TimeBudget(1000)))
     assert carried is harmless
     assert "1 rerun with additional faults (limit: 3 s" in sentence
-
-
-@pytest.mark.parametrize("one", [None, ("c3", 62, "read", "x", None, None)])
-@pytest.mark.parametrize("other", [None, ("c1", 7, "cas", "y", 4, None)])
-def test_a_reworded_invariant_matches_its_released_message(one, other):
-    today = f"in slot 5, s3 executes {command_in_words(one)}, but s2 executed {command_in_words(other)}"
-    released = f"in slot 5, s3 executes {one}, but another replica executed {other}"
-    assert "None" not in today
-    assert f"one-value: {normalize_message(released)}" in former_causes(f"one-value: {normalize_message(today)}")

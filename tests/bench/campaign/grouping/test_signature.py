@@ -5,9 +5,10 @@ from seed_search import failing, first, seeds
 from stored_plans import stored
 
 from splitbrain.bench.pipeline.run import run
-from splitbrain.compat.stored_text import name_of, title
 from splitbrain.reports.formatting.normalize import normalize_message
+from splitbrain.reports.model.causes import inconclusive_name
 from splitbrain.reports.model.failure import cause
+from splitbrain.reports.model.migration import failure_name
 
 
 def failure_signatures(system: str, bug: str, **options: object) -> list[str]:
@@ -69,8 +70,10 @@ def test_message_normalization_removes_given_node_names() -> None:
     assert normalize_message("x" * 10_000, ("",)) == "x" * 160
 
 
-def test_the_title_of_an_untested_run_has_no_gap_where_its_faults_stood() -> None:
-    assert title("vacuous: no fault was tested : no operation") == "vacuous: no fault was tested: no operation"
+def test_the_name_of_an_untested_run_has_no_gap_where_its_faults_stood() -> None:
+    assert (
+        inconclusive_name("vacuous: no fault was tested : no operation") == "vacuous: no fault was tested: no operation"
+    )
 
 
 @pytest.mark.parametrize(
@@ -94,7 +97,7 @@ def test_the_title_of_an_untested_run_has_no_gap_where_its_faults_stood() -> Non
     ],
 )
 def test_a_failure_group_is_named_by_its_invariant_or_anomaly(stored: str, found_by: list[str], name: str) -> None:
-    assert name_of(stored, found_by) == name
+    assert (failure_name(stored, found_by) if found_by else inconclusive_name(stored)) == name
 
 
 @pytest.mark.parametrize(
@@ -107,4 +110,4 @@ def test_a_failure_group_is_named_by_its_invariant_or_anomaly(stored: str, found
     ],
 )
 def test_the_name_of_a_servers_crash_has_its_error_but_no_time_or_code(sentence, name):
-    assert name_of(f"crash: {normalize_message(sentence, ['n2'])}", ["crash"]) == name
+    assert failure_name(f"crash: {normalize_message(sentence, ['n2'])}", ["crash"]) == name

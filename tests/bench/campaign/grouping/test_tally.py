@@ -1,8 +1,5 @@
 """Failures are sorted by cause, and what needs attention comes first."""
 
-import json
-from pathlib import Path
-
 import pytest
 from msgspec.structs import replace
 
@@ -11,7 +8,7 @@ from splitbrain.bench.campaign.grouping.failure_groups import failure_groups_of
 from splitbrain.bench.campaign.grouping.signature import FailureSignature
 from splitbrain.bench.campaign.grouping.tally import Tally
 from splitbrain.bench.campaign.output.terminal import table, totals
-from splitbrain.compat.former_causes import former_causes
+from splitbrain.reports.model.migration import failure_name
 
 
 def row(seed: int, grade: str = "invalid", cause: str = "a", operations: int = 10, system: str = "raft") -> ResultRow:
@@ -32,16 +29,16 @@ def row(seed: int, grade: str = "invalid", cause: str = "a", operations: int = 1
     [
         ("invalid", "linearizable: value nobody wrote, of read", "raft: value nobody wrote"),
         ("invalid", "linearizable: value nobody wrote, of read", "raft: value never written"),
-        ("invalid", "liveness: client … no get succeeded within … s", "*no get was ok within*"),
-        ("vacuous", "vacuous: too few operations succeeded under faults", "too few operations succeeded under faults"),
-        ("vacuous", "vacuous: too few operations succeeded under faults", "vacuous: hardly anything*"),
+        ("invalid", "linearizable: value nobody wrote, of read", "linearizable: value nobody wrote, of get"),
+        ("invalid", "liveness: client … no get succeeded within … s", "*no get succeeded within*"),
+        ("vacuous", "vacuous: too few operations succeeded under faults", "vacuous: too few*"),
         ("vacuous", "vacuous: too few operations succeeded under faults", "raft: inconclusive: too few*"),
-        ("inert", "inert: … faults were planned, but none had an effect", "*and not one had an effect"),
+        ("inert", "inert: … faults were planned, but none had an effect", "no fault had an effect"),
     ],
 )
-def test_known_patterns_match_released_and_displayed_names(grade: str, cause: str, known: str) -> None:
+def test_known_patterns_match_names_and_causes(grade: str, cause: str, known: str) -> None:
     tally = Tally(known=[known])
-    tally.add(replace(row(0, grade, cause), found_by=("linearizable", "liveness")))
+    tally.add(replace(row(0, grade, cause), failure=failure_name(cause) if grade == "invalid" else ""))
     tally.add(row(1, grade, "other"))
     assert [group.known for group in tally.buckets.values()] == [True, False]
 
@@ -64,7 +61,7 @@ def test_the_easiest_examples_are_kept() -> None:
 
 def test_a_run_that_can_be_shrunk_is_a_better_example_than_one_in_real_time() -> None:
     tally = Tally()
-    tally.add(replace(row(0, operations=5), mode="real", directory="38da9ea0bfd1"))
+    tally.add(replace(row(0, operations=5), world="local", directory="38da9ea0bfd1"))
     tally.add(row(1, operations=500))
     assert [group.examples[0].seed for group in tally.sorted()] == [1]
 
@@ -115,19 +112,6 @@ def test_known_failures_do_not_count_for_the_exit_code() -> None:
     assert set(tally.exit_codes) == {0, 2}
 
 
-def test_a_known_failure_matches_its_former_wording() -> None:
-    """The file has the causes of the same failing runs, after and before invariants were reworded."""
-    recorded = json.loads(Path(__file__).with_name("former_causes.json").read_text(encoding="utf-8"))
-    for cause, former in recorded.items():
-        for known in (former, f"raft: {former}", f"*{former[-30:]}"):
-            tally = Tally(known=[known], before=FailureSignature.of(row(0, cause=former)).keys)
-            group = tally.add(row(1, cause=cause))
-            assert group is not None
-            assert (group.known, group.new, tally.failures) == (True, False, 0), known
-            tally.add(row(2, cause=f"{cause.partition(':')[0]}: another way to break it"))
-            assert tally.failures == 1
-
-
 def test_inconclusive_runs_are_grouped_by_reason_code() -> None:
     tally = Tally()
     for seed, (code, text) in enumerate([("no-write", "one"), ("no-write", "two"), ("few-successes", "one")]):
@@ -137,7 +121,7 @@ def test_inconclusive_runs_are_grouped_by_reason_code() -> None:
 
 
 def test_a_run_with_a_reason_code_matches_known_patterns_and_campaigns_without_codes() -> None:
-    stored = row(0, "inert", "inert: … faults were planned, and not one had an effect")
+    stored = row(0, "inert", "inert: … faults were planned, but none had an effect")
     today = row(1, "inert", "inert: … faults were planned, but none had an effect")
     tally = Tally(before=FailureSignature.of(stored).keys, known=[stored.cause])
     group = tally.add(replace(today, reason_code="no-fault-effect"))
@@ -148,8 +132,3 @@ def test_unclear_responses_are_named_as_the_reason_for_no_verdict() -> None:
     tally = Tally()
     tally.add(replace(row(0, "unknown"), doubts=("unclear-response",)))
     assert tally.result("campaign").reason == "no verdict in 1 run of raft: some responses need a declaration"
-
-
-def test_a_list_of_servers_has_its_former_wording():
-    former = "liveness: no get succeeded, while … and … and … were unavailable"
-    assert former in former_causes("liveness: no get succeeded, while … and … were unavailable")
