@@ -33,6 +33,7 @@ from splitbrain.reports.terminal.verbose import (
 from splitbrain.reports.trace.listing import Filter, listing
 from splitbrain.reports.trace.storage import read_trace
 
+from ..checking.files.stored_results import read_complete_results
 from ..definition import catalogue
 from ..definition.recorded_walk import is_reduced
 from ..definition.test import Test
@@ -140,7 +141,7 @@ def show_explanation(
 
 def results_in(path: Path) -> Results:
     """Raises RunDirectoryError if the run has no readable results."""
-    if (results := read_results(path)) is None:
+    if (results := read_complete_results(path)) is None:
         raise RunDirectoryError(
             f"{path / RESULTS}: missing or damaged: check the history with `{replay_command(path, 'check')}`"
         )

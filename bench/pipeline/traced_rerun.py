@@ -73,4 +73,4 @@ def _trace_of_programs(run: FailedRun) -> Trace:
 
 def _require_same_events(event_log: str, record: RunRecord) -> None:
     if event_log != record.event_log:
-        raise ContractError("a rerun differed from the saved run: `splitbrain replay` shows where")
+        raise ContractError("a rerun differed from the saved run, so the system is not deterministic")

@@ -40,7 +40,7 @@ class Checkpoint(msgspec.Struct, kw_only=True):
     tried: set[str] = set()
     """The run ids of the candidate tests so far, whether they failed or passed."""
     seconds: float = 0.0
-    """The largest `--shrink-time` so far, or the time used until Ctrl-C. `explain` continues only with more time."""
+    """The largest `--shrink-time` so far, or the time used until Ctrl-C."""
     has_tried_kinds: bool = False
     """Whether the failure was lost without each kind of fault that `smallest` has."""
     finished: bool = False

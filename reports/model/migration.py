@@ -80,8 +80,22 @@ def migrated_record(record: RunRecord) -> RunRecord:
             for effect in record.effects
         ),
         server_count=record.server_count or (int(servers[1]) if servers else 0),
-        story=record.story and _migrated_summary(record.story),
+        story=record.story and migrated_summary(record.story),
     )
+
+
+def migrated_summary(summary: TraceSummary) -> TraceSummary:
+    """Up to 0.8, a summary had no `table`."""
+    if summary.table:
+        return summary
+    best_first = sorted(summary.sentences, key=lambda step: (not step.is_failure, step.rank, -step.time))
+    table = []
+    for step in summary.sentences:
+        nodes, label, detail, effect = step.as_row
+        cells = Cells(nodes, label, note=detail, effects=(effect,) if effect else ())
+        is_minor = step in best_first[MAX_MAIN_ROWS:]
+        table.append(TableRow(time=step.time, cells=cells, is_failure=step.is_failure, is_minor=is_minor))
+    return replace(summary, table=tuple(table))
 
 
 def migrated_violation(violation: Violation, cause: str) -> Violation:
@@ -140,17 +154,3 @@ def _fault_detail(detail: str) -> str:
     for phrase, replacement in _FAULT_PHRASES:
         detail = re.sub(phrase, replacement, detail)
     return detail
-
-
-def _migrated_summary(summary: TraceSummary) -> TraceSummary:
-    """Up to 0.8, a summary had no `table`."""
-    if summary.table:
-        return summary
-    best_first = sorted(summary.sentences, key=lambda step: (not step.is_failure, step.rank, -step.time))
-    table = []
-    for step in summary.sentences:
-        nodes, label, detail, effect = step.as_row
-        cells = Cells(nodes, label, note=detail, effects=(effect,) if effect else ())
-        is_minor = step in best_first[MAX_MAIN_ROWS:]
-        table.append(TableRow(time=step.time, cells=cells, is_failure=step.is_failure, is_minor=is_minor))
-    return replace(summary, table=tuple(table))

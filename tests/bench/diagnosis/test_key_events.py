@@ -95,7 +95,7 @@ def test_a_triggered_fault_appears_between_its_trigger_and_its_effect(tmp_path):
     events = trace_of(result).events
     (start,) = (event for event in events if event.kind == "fault")
     assert [event.kind for event in events if event.time == start.time][:4] == ["deliver", "violation", "fault", "drop"]
-    assert result.record.servers == 3  # The view service counts too.
+    assert result.record.server_count == 3  # The view service counts too.
 
 
 @pytest.mark.slow
@@ -227,7 +227,7 @@ def test_the_key_events_of_a_minimized_run(name, wanted, is_executed_twice, tmp_
     assert bool(trace.conclusions.executed_twice) == is_executed_twice
     assert len(trace.events) == trace.total
     servers = {node.name for node in trace.nodes if node.kind == "server"}
-    assert len(servers) == smallest.record.servers
+    assert len(servers) == smallest.record.server_count
     assert {each.input for each in smallest.history.operations if each.f == "read" and each.input} <= servers
 
 

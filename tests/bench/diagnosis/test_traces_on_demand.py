@@ -1,4 +1,4 @@
-"""`show` and `explain --all` trace a simulated run that did not fail."""
+"""`replay --trace` traces a simulated run that did not fail."""
 
 import json
 import webbrowser
@@ -8,9 +8,12 @@ import pytest
 
 from splitbrain import Test, run
 from splitbrain.bench.cli import main
+from splitbrain.bench.cli.missing_trace import add_trace
+from splitbrain.errors import ContractError
 from splitbrain.reports.trace.storage import read_trace
+from splitbrain.support.units import MILLISECOND
 
-SAVED = Path("runs/saved")
+SAVED, LATEST = Path("runs/saved"), Path("runs/latest")
 
 
 @pytest.fixture(autouse=True)
@@ -27,28 +30,37 @@ def save(**options):
 def test_explain_lists_the_messages(capsys, options, code):
     save(**options)
     assert main.run(["explain", str(SAVED), "--all"]) == code
+    stored = capsys.readouterr().out
+    assert ("Ping" in stored, "on_Ping" in stored) == (True, False)
+    assert main.run(["replay", str(SAVED), "--trace"]) == main.run(["explain", "latest", "--all"]) == code
     assert "on_Ping" in capsys.readouterr().out
 
 
-def test_show_adds_the_trace_and_leaves_the_results():
+def test_the_replay_gets_the_trace_and_the_saved_run_is_unchanged():
     result = save()
-    results = (SAVED / "results.json").read_bytes()
+    assert main.run(["show", str(SAVED)]) == main.run(["replay", str(SAVED), "--trace"]) == 0
     assert read_trace(SAVED) is None
-    assert main.run(["show", str(SAVED)]) == 0
-    assert any(event.code for event in read_trace(SAVED).events)
+    assert any(event.code for event in read_trace(LATEST).events)
     logged = [json.loads(line) for line in (result.directory / "messages.jsonl").read_text().splitlines()]
-    traced = [event for event in read_trace(SAVED).events if event.position is not None]
+    traced = [event for event in read_trace(LATEST).events if event.position is not None]
     assert [event.time for event in traced] == [event["time"] for event in logged]
-    assert 'data-run="original" data-tab="trace"' in (SAVED / "report.html").read_text()
-    assert (SAVED / "results.json").read_bytes() == results
+    assert 'data-run="original" data-tab="trace"' in (LATEST / "report.html").read_text()
 
 
-def test_a_rerun_that_differs_gives_no_trace(capsys):
+def test_since_moves_the_window_of_a_long_run(monkeypatch):
+    monkeypatch.setattr("splitbrain.bench.pipeline.traced_rerun.WINDOW_EVENTS", 20)
+    middle = save(operations=40).record.ended_at // 2
+    assert main.run(["replay", str(SAVED), "--since", f"{middle}ns"]) == 0
+    times = [event.time for event in read_trace(LATEST).events if event.code]
+    assert min(times) >= middle - MILLISECOND
+
+
+def test_a_rerun_that_differs_gives_no_trace():
     event_log = save().record.event_log
     results = SAVED / "results.json"
     results.write_text(results.read_text().replace(event_log, "0" * len(event_log)))
-    assert main.run(["show", str(SAVED)]) == 0
-    assert "a rerun differed" in capsys.readouterr().err
+    with pytest.raises(ContractError, match="a rerun differed"):
+        add_trace(SAVED, 0)
     assert read_trace(SAVED) is None
 
 

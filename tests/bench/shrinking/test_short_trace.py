@@ -57,7 +57,7 @@ def test_ctrl_c_before_the_first_attempt_leaves_a_report_with_a_trace(arguments,
     monkeypatch.setattr(Investigation, "attempt", interrupt)
     assert command([*arguments, *options, "--shrink-time=1h"]) == 1
     assert read_trace(LATEST).is_short
-    assert read_record(LATEST).story.rows
+    assert read_record(LATEST).story.table
     assert (LATEST / "report.html").exists()
     capsys.readouterr()
     assert command(["explain", "--no-shrink"]) == 1

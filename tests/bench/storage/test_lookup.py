@@ -118,6 +118,7 @@ def test_an_unmarked_campaign_is_compared_with_the_latest_link():
 def test_an_unfinished_campaign_is_not_replaced_by_an_older_one(cli):
     link_latest(RUNS, stored_run(stored_campaign("nightly", "nightly") / "abc123"))
     killed = stored_campaign("nightly-2", "nightly")
+    (killed / "causes.json").unlink()
     mark_campaign(killed)
     assert cli("show").exit_code == BAD_INPUT
     with pytest.raises(RunDirectoryError, match=r"nightly-2.*--resume"):

@@ -15,14 +15,19 @@ import pytest
 from msgspec.structs import replace
 
 from splitbrain.bench.campaign.execution.row import ResultRow
-from splitbrain.bench.campaign.execution.store import decode_row, read_rows
+from splitbrain.bench.campaign.execution.store import decode_row, read_metadata, read_rows
+from splitbrain.bench.campaign.tracking.campaign_run import CampaignRun
+from splitbrain.bench.campaign.tracking.failure_db import read_failure_db
+from splitbrain.bench.checking.files.stored_results import read_complete_results
 from splitbrain.bench.cli.main import run as splitbrain
+from splitbrain.bench.definition.catalogue import without_loading
 from splitbrain.bench.exit_codes import exit_code_for
 from splitbrain.bench.storage.run_directory import read_results
 from splitbrain.bench.storage.stored_run import read_run
 from splitbrain.reports.events.files import as_json
 from splitbrain.reports.formatting.labels import status_name
 from splitbrain.reports.model.migration import migrated_history, migrated_record, migrated_violation
+from splitbrain.reports.model.origin import Origin
 from splitbrain.reports.model.pass_rule import permits_pass
 
 RELEASED = Path(__file__).parents[2] / "released"
@@ -107,8 +112,18 @@ def test_a_campaign_is_shown_with_its_stored_statuses_and_examples(stored, tmp_p
 
 
 def test_a_counterexample_of_the_first_format_needs_no_module():
-    violation = read_results(RELEASED / "0.1/runs/09-own-invalid").violation
+    violation = read_complete_results(RELEASED / "0.1/runs/09-own-invalid").violation
     assert (violation.kind, len(violation.evidence)) == ("lost write", 3)
+
+
+def test_a_stored_invariant_group_is_recognized_after_its_message_was_reworded():
+    directory = RELEASED / "0.7-failures/nights/invariant"
+    with without_loading():
+        campaign = CampaignRun(directory, read_metadata(directory), read_failure_db(directory))
+    stored = next(row for row in read_rows(directory) if row.found_by)
+    today = replace(stored, origin=Origin(stored.name, "a reason"), cause=f"{stored.name}: in other words")
+    other = replace(today, origin=Origin("another-invariant"), cause="another-invariant: in other words")
+    assert [campaign.add(row).new for row in (today, other)] == [False, True]
 
 
 @pytest.mark.parametrize(

@@ -61,7 +61,7 @@ def test_runs_are_grouped_by_campaign_and_failure(server: RunServer, tmp_path: P
 
 
 def test_passing_runs_are_listed_with_their_mode_and_without_empty_parts(server: RunServer, tmp_path: Path) -> None:
-    rows = [msgspec.structs.replace(ROW, grade="valid", cause="", mode=world) for world in ("local", "simulated")]
+    rows = [msgspec.structs.replace(ROW, grade="valid", cause="", world=world) for world in ("local", "simulated")]
     (tmp_path / "runs" / "night" / "results.jsonl").write_bytes(msgspec.json.Encoder().encode_lines(rows))
     page = get(server, "/?system=raft")[1]
     assert all(part in page for part in ("2 passed</small>", "<td>real</td>", "<td>simulated</td>"))

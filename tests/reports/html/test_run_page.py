@@ -25,7 +25,7 @@ STEPS: list[Step] = [
     (2, "write", 5, None, "fail", 60, 70),
 ]
 NEMESIS = [
-    NemesisEvent(what="start", time=20 * MS, unit=0, fault="partition", targets=("s1", "s2"), detail="s1 | s2"),
+    NemesisEvent(what="start", time=20 * MS, unit=0, fault="partition", targets=("s1", "s2"), detail="{s1} / {s2}"),
     NemesisEvent(what="stop", time=60 * MS, unit=0, fault="partition", targets=("s1", "s2")),
     NemesisEvent(what="heal", time=150 * MS),
 ]

@@ -21,6 +21,7 @@ from splitbrain.reports.events.schema import (
     Trace,
     Window,
 )
+from splitbrain.reports.model.migration import migrated_summary
 from splitbrain.reports.model.trace_summary import KeyEventRow, TableRow, TraceSummary
 from splitbrain.reports.terminal.event_table import summary_text, table_lines
 from splitbrain.reports.trace.summarize import summarize_trace
@@ -84,7 +85,7 @@ def test_simultaneous_rows_are_merged_with_their_common_fields():
 def test_essential_rows_are_never_omitted_and_minor_rows_need_verbose_output():
     timers = [event("timer", text=f"t{number}") for number in range(16)]
     table = make_trace(*timers, event("timer", key=KeyEventReason("test", RELEVANT)))
-    assert (len(table.main_rows), len(table.rows)) == (16, 17)
+    assert (len(table.main_rows), len(table.table)) == (16, 17)
 
 
 @pytest.mark.slow
@@ -110,7 +111,7 @@ def test_a_row_fits_its_width_and_has_no_terminal_escapes(data, value, width):
 
 def test_the_table_of_an_earlier_release_keeps_the_failure_and_the_best_ranks():
     steps = [KeyEventRow(time=rank, node="s1", text="", rank=rank, is_failure=rank == 19) for rank in range(20)]
-    assert [row.time for row in TraceSummary(sentences=tuple(steps)).main_rows] == [*range(13), 19]
+    assert [row.time for row in migrated_summary(TraceSummary(sentences=tuple(steps))).main_rows] == [*range(13), 19]
 
 
 @pytest.mark.parametrize(

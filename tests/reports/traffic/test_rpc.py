@@ -9,6 +9,7 @@ import sys
 from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from importlib import import_module
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -200,8 +201,11 @@ def test_mutated_grpc_is_decoded_or_shown_as_bytes(grpc_packets: Packets, share:
 
 
 def test_grpc_without_its_libraries_stays_bytes(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.delitem(sys.modules, "splitbrain.reports.traffic.rpc.grpc", raising=False)
+    module = "splitbrain.reports.traffic.rpc.grpc"
+    monkeypatch.delitem(sys.modules, module, raising=False)
     monkeypatch.setitem(sys.modules, "hpack", None)
+    # An earlier test may have resolved the lazy import, so import the module again.
+    monkeypatch.setattr("splitbrain.reports.traffic.rpc.streams.Grpc", lambda *_, **__: import_module(module))
     traffic = traffic_of([("n1", b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")])
     assert Messages(traffic).needs_grpc_extra
     assert rows(traffic)[0].startswith("PRI")

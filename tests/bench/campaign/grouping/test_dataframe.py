@@ -31,7 +31,7 @@ option = "isolation=snapshot"
 def test_each_row_has_the_options_of_its_test(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     Path("mine.toml").write_text(PLAN)
-    assert main.run(["campaign", "--processes", "1", "mine.toml"]) == 1
+    assert main.run(["campaign", "--jobs", "1", "mine.toml"]) == 1
     results = Path("runs/mine/results.jsonl")
     lines = results.read_text().splitlines(keepends=True)
     results.write_text("".join(lines[:0:-1]) + lines[0][:20])  # in another order, and killed while it wrote

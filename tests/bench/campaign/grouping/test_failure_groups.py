@@ -18,7 +18,7 @@ from splitbrain.bench.campaign.grouping.examples import ExampleSaver
 from splitbrain.bench.campaign.grouping.explanation import Explanation
 from splitbrain.bench.campaign.grouping.failure_groups import Part, belongs_to, failure_groups_of
 from splitbrain.bench.campaign.grouping.tally import Tally
-from splitbrain.bench.campaign.output.page import overview
+from splitbrain.bench.campaign.output.page import ReportLinks, overview
 from splitbrain.bench.campaign.tracking.campaign_run import CampaignRun
 from splitbrain.bench.campaign.tracking.failure_db import FailureDatabase
 from splitbrain.bench.campaign.tracking.triage import triage_of
@@ -27,6 +27,8 @@ from splitbrain.bench.storage.run_directory import Results
 from splitbrain.nemesis.fault import Effect
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.search_cost import SearchCost
+from splitbrain.reports.model.causes import operation_of
+from splitbrain.reports.model.migration import failure_name
 from splitbrain.reports.model.origin import Origin
 from splitbrain.reports.model.reason_codes import CHOSEN_SIZE
 from splitbrain.reports.model.record import Finding, Liveness, RunRecord, Size
@@ -42,7 +44,8 @@ READ, FORWARD = "a.py: on_Request 3-5, read 9", "a.py: on_Request 3 7, forward 1
 
 def failed_row(cause: str, job: Job | None = None, **fields: object) -> ResultRow:
     row = row_without_result(job or Job(test=Test("raft")), "invalid", "")
-    return replace(row, cause=cause, found_by=(cause.partition(":")[0],), **fields)
+    named = {"failure": failure_name(cause), "failed_operation": operation_of(cause)}
+    return replace(row, cause=cause, found_by=(cause.partition(":")[0],), **named | fields)
 
 
 def group_part(cause: str, faults: str | None = None, code: str = READ, bug: str | None = None) -> Part:
@@ -131,8 +134,8 @@ def test_no_chain_of_symptoms_merges_two_groups() -> None:
     assert not belongs_to(group_part("linearizable: stale read, of append", "kill", FORWARD), cause)
 
 
-def test_known_patterns_accept_current_and_former_names() -> None:
-    for pattern in ("raft: stale read", "raft: linearizable: stale read, of cas", "raft: stale read, seen by cas"):
+def test_known_patterns_accept_names_and_causes() -> None:
+    for pattern in ("raft: stale read", "raft: linearizable: stale read, of cas"):
         assert Tally(known=[pattern]).add(failed_row(STALE_CAS)).known
     for pattern in ("raft: one-vote", "raft: one-vote: *"):
         assert Tally(known=[pattern]).add(failed_row(VOTED)).known
@@ -172,7 +175,7 @@ def test_a_group_has_its_failure_rate_and_real_time_runs_are_not_shrunk(tmp_path
     tally.add(failed_row(STALE, plan.job(0), tested=RunCounts(episodes={"kill": 1, "pause": 2})))
     tally.add(failed_row(STALE_CAS, plan.job(1), tested=RunCounts(episodes={"pause": 1})))
     tally.add(row_without_result(plan.job(2), "valid", ""))
-    (cause,) = overview(tmp_path, plan, triage_of(night), "", "", lambda _: "").groups
+    (cause,) = overview(tmp_path, plan, triage_of(night), "", "", lambda _: "", ReportLinks(lambda _: None, str)).groups
     assert (cause.failures, cause.runs) == (2, 2)
     assert dict(cause.details)["Example"] == "Not shrunk, because a real-time run is not deterministic"
     assert dict(cause.details)["Faults in all its runs"] == "pause"

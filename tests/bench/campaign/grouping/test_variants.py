@@ -7,7 +7,7 @@ from splitbrain.bench.campaign.execution.job import Job, row_without_result
 from splitbrain.bench.campaign.execution.plan import CampaignPlan
 from splitbrain.bench.campaign.execution.store import CampaignMetadata
 from splitbrain.bench.campaign.output.junit import junit
-from splitbrain.bench.campaign.output.page import overview
+from splitbrain.bench.campaign.output.page import ReportLinks, overview
 from splitbrain.bench.campaign.output.terminal import brief_table, table
 from splitbrain.bench.campaign.tracking.campaign_run import CampaignRun
 from splitbrain.bench.campaign.tracking.failure_db import FailureDatabase
@@ -36,4 +36,7 @@ def test_a_campaign_shows_the_options_of_its_tests(tmp_path: Path) -> None:
     assert {row[3]: row[4] for row in rows} == dict.fromkeys([*named, "-"], "2") | {"bug reads-locally": "-"}
     assert "mvcc with isolation=snapshot: 2 valid" in [line.text for line in brief_table(triage.tally)]
     assert all(name in junit("night", triage) for name in named)
-    assert overview(tmp_path, plan, triage, "", "", lambda _: "").title == "1 new failure group"
+    assert (
+        overview(tmp_path, plan, triage, "", "", lambda _: "", ReportLinks(lambda _: None, str)).title
+        == "1 new failure group"
+    )

@@ -219,10 +219,10 @@ def test_roles_are_polled_less_often_while_nothing_happens(monkeypatch):
 @pytest.mark.slow
 def test_a_search_shrinks_its_failure_without_another_rerun(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("splitbrain.bench.cli.explain.rerun_saved", None)
+    monkeypatch.setattr("splitbrain.bench.cli.found_failure.rerun_saved", None)
     grades = []
     monkeypatch.setattr(
-        "splitbrain.bench.cli.explain.shrink_with_notes", lambda run, *_: (grades.append(run.grade), [])
+        "splitbrain.bench.cli.found_failure.shrink_with_notes", lambda run, *_: (grades.append(run.grade), [])
     )
     assert main.run(["run", "raft", "--bug", "reads-locally", "--until-failure", "--seed=1", "-j1", "--shrink"]) == 1
     assert grades == ["invalid"]
