@@ -8,7 +8,7 @@ fault and passes without it. That schedule is saved in DIRECTORY, and is reused 
 \b
     faults    the faults that began before the failure
     table     whether the table of `run --no-shrink` has the decisive fault
-    lines     the length of `explain --no-shrink`, and that of `explain`
+    lines     the length of `explain` before and after `shrink`
     function  whether each of them prints a function that tests for the bug
 """
 
@@ -148,7 +148,9 @@ def measure(bug: Bug, directory: Path) -> Measurement:
     effects = json.loads((runs / "latest" / "results.json").read_text())["record"]["effects"]
     failed_at = max(event.time for event in trace.key_events)
 
-    unshrunk, default = splitbrain(runs, "explain", "--no-shrink").stdout, splitbrain(runs, "explain", "-j1").stdout
+    unshrunk = splitbrain(runs, "explain").stdout
+    splitbrain(runs, "shrink", "-j1")
+    default = splitbrain(runs, "explain").stdout
     (runs / "unshrunk.txt").write_text(unshrunk)
     (runs / "explain.txt").write_text(default)
     return Measurement(

@@ -134,13 +134,12 @@ def test_a_later_error_leaves_a_test_of_a_suite_failed(accident, monkeypatch):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("accident", ACCIDENTS, ids=lambda each: type(each).__name__)
-@pytest.mark.parametrize("later", [["shrink"], ["explain", "--shrink"]], ids=str)
-def test_an_error_in_a_later_command_preserves_the_verdict(later, accident, monkeypatch):
+def test_an_error_in_a_later_command_preserves_the_verdict(accident, monkeypatch):
     MadeUpRuns(monkeypatch, lambda had: "lost write")
     assert command(["run", *TEST]) == 1
     recorded = str(Path("runs/latest").resolve())
     for position, hit in with_error_at_each_step(monkeypatch, accident, lambda had: "lost write" if had else "valid"):
-        assert command([*later, recorded]) == 1, (position, hit)
+        assert command(["shrink", recorded]) == 1, (position, hit)
 
 
 def test_the_failure_is_printed_and_stored_before_its_first_rerun(monkeypatch, capsys):

@@ -15,6 +15,7 @@ from stored_plans import stored
 
 from splitbrain import Fault, Request, Test, run
 from splitbrain.bench import time_budget
+from splitbrain.bench.cli.found_failure import explain_failure
 from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.investigation import Investigation, NotSaved
 from splitbrain.bench.search import search_run
@@ -43,28 +44,24 @@ def fake_runs(monkeypatch, needs=("kill",), step=lambda phase: None):
 
 
 @pytest.mark.parametrize("seconds", [1, 3, 5])
-def test_the_limit_of_explain_includes_the_first_and_the_last_rerun(seconds, monkeypatch, capsys):
+def test_the_shrinking_limit_includes_the_first_and_the_last_rerun(seconds, monkeypatch, capsys):
     runs = fake_runs(monkeypatch)
     command(["run", *TEST])
-    explain = ["explain", "--shrink", f"--shrink-time={seconds}s"]
-    assert command(explain) == 1
+    assert explain_failure(Path("runs/latest"), seconds, None)[0] == 1
     spent = len(runs) - 1
     assert seconds - 1 <= spent <= seconds
     capsys.readouterr()
-    assert command(explain) == 1
+    assert explain_failure(Path("runs/latest"), seconds, None)[0] == 1
     assert len(runs) - 1 == spent, "the same attempt is not made again"
-    assert "splitbrain shrink runs/default/" in capsys.readouterr().out
+    assert "splitbrain shrink runs/" in capsys.readouterr().out
 
 
-def test_explain_prints_the_verdict_before_any_rerun_and_the_events_once(monkeypatch, capsys):
-    fake_runs(monkeypatch)
+def test_explain_reruns_nothing(monkeypatch, capsys):
+    runs = fake_runs(monkeypatch)
     command(["run", *TEST])
     capsys.readouterr()
-    printed = []
-    fake_runs(monkeypatch, step=lambda phase: printed.append(capsys.readouterr().out))
-    command(["explain", "--shrink"])
-    assert "INVALID  stale read or lost write on x" in printed[0]
-    assert "".join([*printed, capsys.readouterr().out]).count("Key events:") == 1
+    assert (command(["explain", "--shrink"]), len(runs)) == (1, 1)
+    assert capsys.readouterr().out.count("Key events:") == 1
 
 
 @pytest.mark.slow

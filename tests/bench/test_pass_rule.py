@@ -45,10 +45,7 @@ def campaign_with_known(name):
         ("unknown", "skipped-time", (), []),
         *((grade, "full-moon", (), []) for grade in ("unknown", "vacuous", "inert")),
         *((grade, "", (), []) for grade in ("invalid", "crashed", "unknown", "interrupted", "died", "brand-new")),
-        # Earlier releases stored these runs without a code.
-        ("vacuous", "", (), ["campaign", "shrunk test"]),
-        ("inert", "", (), ["campaign", "shrunk test"]),
-        ("unknown", "", ("overloaded",), ["campaign"]),
+        *((grade, "", (), []) for grade in ("vacuous", "inert")),
         ("unknown", "", ("lost-assertions",), []),
         ("invalid", "", ("overloaded",), []),
     ],

@@ -16,7 +16,8 @@ def test_the_hint_appears_only_if_a_campaign_would_pass(others, exit_code, has_h
     grades = ["valid"] * 9 + others
     series = Series("paxos", tmp_path, len(grades), until_failure=False)
     for number, grade in enumerate(grades):
-        series.on_result(row_without_result(Job(number=number, test=Test("paxos", seed=number)), grade, "a reason"))
+        row = row_without_result(Job(number=number, test=Test("paxos", seed=number)), grade, "a reason")
+        series.on_result(replace(row, reason_code="few-successes" if grade in ("vacuous", "inert") else ""))
     series.close()
     assert series.exit_code == exit_code
     assert ("`splitbrain campaign` allows up to 20%" in capsys.readouterr().out) == has_hint

@@ -175,12 +175,12 @@ def test_a_series_lists_a_few_failures_and_writes_junit(printed):
 @pytest.mark.sample
 def test_a_campaign_ends_with_its_counts_and_latest_is_its_failure(printed):
     printed(0, "run", "ping_pong", "--seed", 1)
-    lines = printed(1, "campaign", *STALE, "--seed", 3, "--seeds", 2, "--processes", 1)
+    lines = printed(1, "campaign", *STALE, "--seed", 3, "--seeds", 2, "--jobs", 1)
     assert any(line.startswith("1 × raft: stale read") for line in lines)
     assert lines[-2].startswith("1 new failure group: 1 passed, 1 failed in ")
     assert printed(1, "explain", "-q")[0].endswith("seed 4)")
-    assert len(printed(0, "campaign", "ping_pong", "--seeds", 2, "--processes", 1, "--faults", "none")) <= 6
-    too_short = ("raft", "--name", "short", "--seeds", 1, "--processes", 1, "--faults", "none", "--time", "1ms")
+    assert len(printed(0, "campaign", "ping_pong", "--seeds", 2, "--jobs", 1, "--faults", "none")) <= 6
+    too_short = ("raft", "--name", "short", "--seeds", 1, "--jobs", 1, "--faults", "none", "--time", "1ms")
     assert printed(2, "campaign", *too_short)[-2].startswith("1 inconclusive in ")
 
 

@@ -73,7 +73,7 @@ def test_a_failing_run_is_shrunk_and_explained(
     assert re.fullmatch(r"systems/exactly_once/\w+\.py:\d+ on_Request", event["handler"])
     assert any(change["place"].startswith("store.data.") for each in small["events"] for change in each["changed"])
     assert "shrunk run: operations" in Path(found["report"]).read_text()
-    assert run_json("explain") == found | {"replay": f"splitbrain replay {found['run']}"}  # The plan's file may change.
+    assert run_json("explain") == found | {"replay": f"splitbrain replay {found['run']}"}
     assert main.run(["explain", found["run"]]) == 1
     printed = capsys.readouterr().out
     assert event["handler"].split()[0] in printed
@@ -161,7 +161,8 @@ def test_a_run_without_a_readable_trace_is_explained_from_its_results(
     Path(found["run"], "trace.json.gz").write_text("damaged")
     assert main.run(["explain"]) == 1
     assert found["explanation"]["events"][-1]["text"] in capsys.readouterr().out
-    assert main.run(["explain", "--all"]) == BAD_INPUT
+    assert main.run(["explain", "--all"]) == 1
+    assert re.search(r"c\d → s1 +Request ", capsys.readouterr().out)
 
 
 @pytest.mark.slow
@@ -172,16 +173,16 @@ def test_a_failure_without_events_says_how_to_record_them(run_json: Ask, capsys:
     results["record"]["story"] = None
     (directory / "results.json").write_text(json.dumps(results))
     assert main.run(["explain", "--shrink-time", "0"]) == 1
-    assert "no trace. Record one with: splitbrain replay" in capsys.readouterr().out
+    assert f"splitbrain replay {directory} --trace" in capsys.readouterr().out
 
 
 @pytest.mark.slow
-def test_seeds_are_not_shrunk_until_one_is_explained(run_json: Ask) -> None:
+def test_seeds_are_not_shrunk_even_if_one_is_explained(run_json: Ask) -> None:
     series = run_json("run ping_pong --bug previous-ping --seed 0 --seeds 2 --operations 5 --shrink")
     assert (series["verdicts"], series["failure"]) == ({"invalid": 2}, None)
     assert (series["grades"], series["causes"][0]["grade"]) == ({"invalid": 2}, "invalid")
+    assert run_json("explain --shrink --shrink-time 1h -j1")["explanation"]["shrunk"] is False
     assert not list(Path("runs").glob("*/*/smallest"))
-    assert run_json("explain --shrink")["explanation"]["operations"] == 1
     assert [each["verdict"] for each in run_json("list runs")["items"]] == ["invalid"] * 2
 
 
@@ -199,7 +200,7 @@ def test_a_valid_run_has_nothing_to_explain(run_json: Ask) -> None:
     assert run_json("run ping_pong --seed 1 --seeds 2 --until-failure")["exit_code"] == 0
     found = run_json("run ping_pong --seed 1")
     assert (found["exit_code"], found["violation"], found["explanation"]) == (0, None, None)
-    assert run_json("explain") == found
+    assert run_json("explain") == found | {"replay": f"splitbrain replay {found['run']}"}
 
 
 @pytest.mark.slow

@@ -83,10 +83,11 @@ def test_explain_shows_the_stored_failure_and_promises_no_replay(on_arm64):
 
 
 @pytest.mark.slow
-def test_a_missing_trace_is_not_recorded(on_arm64):
+def test_a_run_without_a_trace_lists_its_stored_events(on_arm64):
     code, output = on_arm64("explain", INCONCLUSIVE, "--all")
     assert code == 2
-    assert f"no trace was recorded: this run cannot be replayed exactly, because {REASON}" in output
+    assert "Showing " in output
+    assert f"this run cannot be replayed exactly, because {REASON}" in output
 
 
 @pytest.mark.slow

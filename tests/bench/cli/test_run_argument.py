@@ -50,7 +50,9 @@ def test_show_opens_a_passing_run_if_it_is_named_or_none_failed(opened_urls: lis
     assert main.run(["show"]) == 0
     assert opened_urls == [(PASSED / "report.html").resolve().as_uri()] * 3
     (PASSED / "report.html").unlink()
-    assert main.run(["show"]) == main.run(["show", "--runs-dir", "missing"]) == BAD_INPUT
+    assert main.run(["show"]) == 0
+    assert Path.from_uri(opened_urls[-1]).is_file()
+    assert main.run(["show", "--runs-dir", "missing"]) == BAD_INPUT
 
 
 def test_a_prefix_must_match_one_run_id() -> None:

@@ -21,6 +21,7 @@ from splitbrain import Test
 from splitbrain.bench.campaign.execution.confirmation import Confirmation
 from splitbrain.bench.campaign.execution.job import Job, row_without_result
 from splitbrain.bench.campaign.execution.row import ResultRow
+from splitbrain.bench.campaign.execution.store import decode_row
 from splitbrain.bench.campaign.session import CampaignSession
 from splitbrain.bench.campaign.tracking.failure_db import Example, Sample, TrackedFailure, read_failure_db
 from splitbrain.bench.campaign.tracking.resolution import chance_of_none, is_resolved, missing_passes
@@ -29,6 +30,7 @@ from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.regression.variations import FIRST_SEED, variations
 from splitbrain.bench.search.risky_settings import with_aim
 from splitbrain.bench.storage.lookup import outdated_warning, resolve_campaign
+from splitbrain.reports.events.files import as_json
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.model.origin import Origin
 from splitbrain.reports.model.run_counts import RunCounts
@@ -110,6 +112,7 @@ class Scripted:
             Path(job.directory, "test.json").write_text("{}")
         if letter in CAUSES:
             row = replace(row, found_by=(cause.partition(":")[0],))
+        row = decode_row(as_json(row), ResultRow)  # This derives the failure's name and the reason code.
         if letter in ORIGINS:
             reason, time = ORIGINS[letter]
             row = replace(row, origin=Origin("one-leader", reason), failed_at=time)

@@ -187,11 +187,9 @@ def test_a_replay_that_differs_says_where_and_why_and_promises_nothing(tmp_path:
     recorded = str((tmp_path / "runs/latest").resolve())
     outside.write_text("after!")
     replayed = splitbrain("replay", recorded, cwd=tmp_path)
-    explained = splitbrain("explain", recorded, "--shrink", cwd=tmp_path)
     assert "NOT the same as recorded" in replayed
-    for said in (replayed, explained):
-        assert "Reproduce:" not in said
-        assert re.search(r'First differing operation: number 0. Recorded: .*"before".* Now: .*"after!"', said)
+    assert "Reproduce:" not in replayed
+    assert re.search(r'First differing operation: number 0. Recorded: .*"before".* Now: .*"after!"', replayed)
     assert re.search(r"First differing system call: write of n0 .* at [\d.]+ s", replayed)
     assert f"the contents of {outside}" in replayed
 

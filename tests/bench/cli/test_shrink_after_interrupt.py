@@ -1,4 +1,4 @@
-"""Ctrl-C leaves the shrunk run without a trace, so `explain` must continue from there."""
+"""Ctrl-C leaves the shrunk run without a trace, so `shrink` must continue from there."""
 
 import re
 from pathlib import Path
@@ -48,6 +48,8 @@ def test_explain_shows_the_code_after_ctrl_c_during_shrinking(arrange, tmp_path,
     assert not (SHRUNK / TRACE).exists()
     capsys.readouterr()
 
-    assert command(["explain", *SHRINKING]) == 1
+    assert command(["explain"]) == 1
+    assert "splitbrain shrink runs/" in capsys.readouterr().out
+    assert command(["shrink", "-j1"]) == command(["explain"]) == 1
     assert (SHRUNK / TRACE).exists()
     assert re.search(r"\.on_\w+  \(\* ran at .*\n  \* +\d+ ", capsys.readouterr().out)
