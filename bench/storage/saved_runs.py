@@ -13,6 +13,7 @@ import msgspec
 from splitbrain.reports.model.migration import failure_name
 from splitbrain.reports.model.origin import Origin
 from splitbrain.reports.model.run_counts import RunCounts, after_warm_up
+from splitbrain.systems.mode_names import from_stored_mode
 
 from ..exit_codes import exit_code_for
 from .file_names import EXTENDED_DIR, REPORT, RESULTS, SHRUNK_DIR, TEST
@@ -39,7 +40,7 @@ class SavedRun:
     origin: Origin | None = None
     summary: str = ""  # for a pass, the `sentence` without its counts and caveats
     caveat_count: int = 0
-    world: str = "simulated"
+    mode: str = "simulated"
 
     @property
     def exit_code(self) -> int:
@@ -81,7 +82,7 @@ def load_saved_run(directory: Path) -> SavedRun | None:
         origin=results.origin,
         summary=record.summary,
         caveat_count=len(record.caveats),
-        world=test.world,
+        mode=from_stored_mode(test.world),
     )
 
 

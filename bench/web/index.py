@@ -69,14 +69,10 @@ class Entry:
     sentence: str
     operations: int
     ended: float
-    world: str
+    mode: str
     command: str = ""
     path: str = ""
     report: str = ""
-
-    @property
-    def mode(self) -> str:
-        return from_stored_mode(self.world)
 
     @property
     def when(self) -> str:
@@ -218,9 +214,10 @@ class Campaign:
         if self.counts[kind] == 1 and not row.passed and self._is_known(row):
             self.known.add(kind)
         if self.counts[kind] <= MAX_LISTED:
+            mode = from_stored_mode(row.world)
             ended = (row.started or self.created) + row.seconds
             self.entries.append(
-                Entry(kind, row.name, row.seed, row.sentence, row.counted_operations, ended, row.world, row.command)
+                Entry(kind, row.name, row.seed, row.sentence, row.counted_operations, ended, mode, row.command)
             )
 
     def _is_known(self, row: ResultRow) -> bool:
@@ -410,7 +407,7 @@ class RunIndex:
                     name = run.failure or inconclusive_name(cause)
                     kind = GroupKey(run.system, variant(run.bug, run.options), name, run.grade, run.origin)
                     entry = Entry(
-                        kind, name, run.seed, run.violation or run.sentence, run.operations, run.ended, run.world
+                        kind, name, run.seed, run.violation or run.sentence, run.operations, run.ended, run.mode
                     )
                     yield folder, replace(entry, path=self._relative(folder), report=self._page(folder / REPORT))
 

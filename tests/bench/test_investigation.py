@@ -45,6 +45,7 @@ def fake_runs(monkeypatch, needs=("kill",), step=lambda phase: None):
 
 @pytest.mark.parametrize("seconds", [1, 3, 5])
 def test_the_shrinking_limit_includes_the_first_and_the_last_rerun(seconds, monkeypatch, capsys):
+    monkeypatch.setattr("splitbrain.bench.cli.jobs.cores", lambda: 1)
     runs = fake_runs(monkeypatch)
     command(["run", *TEST])
     assert explain_failure(Path("runs/latest"), seconds, None)[0] == 1

@@ -51,5 +51,5 @@ def test_explain_shows_the_code_after_ctrl_c_during_shrinking(arrange, tmp_path,
     assert command(["explain"]) == 1
     assert "splitbrain shrink runs/" in capsys.readouterr().out
     assert command(["shrink", "-j1"]) == command(["explain"]) == 1
-    assert (SHRUNK / TRACE).exists()
+    assert Path("runs/latest", TRACE).exists()
     assert re.search(r"\.on_\w+  \(\* ran at .*\n  \* +\d+ ", capsys.readouterr().out)

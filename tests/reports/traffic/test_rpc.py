@@ -205,7 +205,9 @@ def test_grpc_without_its_libraries_stays_bytes(monkeypatch: pytest.MonkeyPatch)
     monkeypatch.delitem(sys.modules, module, raising=False)
     monkeypatch.setitem(sys.modules, "hpack", None)
     # An earlier test may have resolved the lazy import, so import the module again.
-    monkeypatch.setattr("splitbrain.reports.traffic.rpc.streams.Grpc", lambda *_, **__: import_module(module))
+    monkeypatch.setitem(
+        vars(import_module("splitbrain.reports.traffic.rpc.streams")), "Grpc", lambda *_, **__: import_module(module)
+    )
     traffic = traffic_of([("n1", b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")])
     assert Messages(traffic).needs_grpc_extra
     assert rows(traffic)[0].startswith("PRI")

@@ -327,9 +327,9 @@ def test_another_reason_of_the_same_invariant_is_new(run_nightly: NightlyCampaig
     assert run_nightly(failing_on_seed(seed, "n"), 1) == (1, {"new": 1, status: 1})
 
 
-def test_without_an_origin_a_different_message_starts_a_new_group(run_nightly: NightlyCampaigns) -> None:
+def test_without_an_origin_an_invariant_is_recognized_by_its_name(run_nightly: NightlyCampaigns) -> None:
     run_nightly(failing_on_seed(0, "v"), 10)
-    assert run_nightly(failing_on_seed(10, "V"), 1) == (1, {"new": 1, "gone": 1})
+    assert run_nightly(failing_on_seed(10, "V"), 1) == STILL
 
 
 @pytest.mark.slow
