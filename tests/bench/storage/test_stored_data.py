@@ -123,7 +123,9 @@ def test_a_stored_invariant_group_is_recognized_after_its_message_was_reworded()
     stored = next(row for row in read_rows(directory) if row.found_by)
     today = replace(stored, origin=Origin(stored.name, "a reason"), cause=f"{stored.name}: in other words")
     other = replace(today, origin=Origin("another-invariant"), cause="another-invariant: in other words")
-    assert [campaign.add(row).new for row in (today, other)] == [False, True]
+    # With `--fail-on`, a run whose invariant is ignored has the name of its anomaly.
+    ignored = replace(other, origin=Origin("linearizable", "stale read"), formerly=today.cause)
+    assert [campaign.add(row).new for row in (today, ignored, other)] == [False, False, True]
 
 
 @pytest.mark.parametrize(
