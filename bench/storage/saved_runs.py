@@ -10,12 +10,13 @@ from pathlib import Path
 
 import msgspec
 
-from splitbrain.compat import stored_text
+from splitbrain.reports.model.migration import failure_name
 from splitbrain.reports.model.origin import Origin
 from splitbrain.reports.model.run_counts import RunCounts, after_warm_up
+from splitbrain.systems.mode_names import from_stored_mode
 
 from ..exit_codes import exit_code_for
-from .file_names import EXTENDED_DIR, RESULTS, SHRUNK_DIR, TEST
+from .file_names import EXTENDED_DIR, REPORT, RESULTS, SHRUNK_DIR, TEST
 
 
 @dataclass(frozen=True)
@@ -39,7 +40,7 @@ class SavedRun:
     origin: Origin | None = None
     summary: str = ""  # for a pass, the `sentence` without its counts and caveats
     caveat_count: int = 0
-    world: str = "simulated"
+    mode: str = "simulated"
 
     @property
     def exit_code(self) -> int:
@@ -77,12 +78,17 @@ def load_saved_run(directory: Path) -> SavedRun | None:
         operations=after_warm_up(results.operations, record.tested),
         # The fact may read "NAME (SYSTEM)", as in "store (tested:system)".
         name=dict(record.facts).get("system", test.system).removesuffix(f" ({test.system})"),
-        failure=(violation.name or stored_text.name_of_run(results.cause)) if violation else "",
+        failure=(violation.name or failure_name(results.cause)) if violation else "",
         origin=results.origin,
         summary=record.summary,
         caveat_count=len(record.caveats),
-        world=test.world,
+        mode=from_stored_mode(test.world),
     )
+
+
+def has_report(directory: Path) -> bool:
+    """Whether a run has a report, or the results from which `show` and `serve` render one."""
+    return (directory / REPORT).exists() or (directory / RESULTS).exists()
 
 
 def has_passed(directory: Path) -> bool:

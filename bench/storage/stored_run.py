@@ -1,5 +1,6 @@
 """Loads a checked run from its directory, without its system and without checking it again."""
 
+import zlib
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
@@ -11,10 +12,15 @@ from splitbrain.errors import RunDirectoryError
 from splitbrain.histories.operation import Operation
 from splitbrain.histories.store import load
 from splitbrain.histories.value import to_value
+from splitbrain.reports.events.files import open_text
+from splitbrain.reports.events.schema import Trace
 from splitbrain.reports.model.checked_run import CheckedRun
+from splitbrain.reports.model.migration import migrated_history
 from splitbrain.reports.trace.storage import read_trace
+lazy from splitbrain.reports.trace.from_history import trace_of_history
+lazy from splitbrain.reports.trace.from_messages import trace_of_event_log
 
-from .file_names import HISTORY, RESULTS
+from .file_names import EVENTS, HISTORY, RESULTS
 from .run_directory import read_record, read_servers
 from .saved_runs import decoded
 
@@ -26,13 +32,27 @@ def read_run(directory: Path) -> CheckedRun:
     damaged = f"{directory / RESULTS}: missing or damaged: `splitbrain replay` records the run again"
     if record is None or results is None:
         raise RunDirectoryError(damaged)
-    history = load(directory / HISTORY)
+    history = migrated_history(load(directory / HISTORY))
     operations = {operation.index: operation for operation in history.operations}
     try:
         verdicts = [verdict.restored(operations) for verdict in results.verdicts]
     except KeyError, TypeError:
         raise RunDirectoryError(damaged) from None
     return CheckedRun(record, history, verdicts, read_servers(directory), read_trace(directory))
+
+
+def read_event_log(directory: Path) -> Trace:
+    """Build a trace from a run's history and, if it was simulated, its event log. Raises SplitbrainError."""
+    run = read_run(directory)
+    try:
+        with open_text(directory / EVENTS) as lines:
+            # The last line may be incomplete, and a row that could not be encoded is a string.
+            rows = [msgspec.json.decode(line) for line in lines if line.startswith("{") and line.endswith("\n")]
+        return trace_of_event_log(rows, run) if rows else trace_of_history(run)
+    except FileNotFoundError:
+        return trace_of_history(run)
+    except (OSError, EOFError, zlib.error, ValueError, KeyError) as error:
+        raise RunDirectoryError(f"{directory / EVENTS}: damaged ({error}): remove it to list the history") from None
 
 
 class _Operation(msgspec.Struct):

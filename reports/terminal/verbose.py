@@ -10,7 +10,6 @@ from typing import Final
 from splitbrain.checkers.anomaly_names import anomaly_name
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.history import History
-from splitbrain.nemesis.display import format_fault_detail
 lazy from splitbrain.histories.timings import timings_of
 
 from ..formatting.labels import display_facts, fault_name, verdict_label, verdict_name
@@ -121,7 +120,7 @@ def key_event_lines(record: RunRecord, width: int) -> Iterator[Line]:
     """Yield the table of key events, and the conclusions."""
     if record.story is not None:
         yield from (Line(""), *stuck_lines(record.story), Line("Key events:", "strong"))
-        yield from table_lines(record.story.rows, record.started_at, width)
+        yield from table_lines(record.story.table, record.started_at, width)
         yield from state_lines(record.story, width)
         yield from conclusion_lines(record.story)
         yield from raw_response_lines(record)
@@ -135,7 +134,7 @@ def raw_response_lines(record: RunRecord, *, is_brief: bool = False) -> Iterator
 
 
 def event_lines(record: RunRecord) -> Iterator[Line]:
-    """Yield the events in `results.json`, for a run without a stored trace, as from releases up to 0.7."""
+    """Yield the events in `results.json`, for a run without a stored trace."""
     trace_summary = record.story
     clock = TimeFormat(record.started_at, 4)
     if trace_summary is None or not trace_summary.events:
@@ -248,8 +247,8 @@ def _faults(record: RunRecord, history: History) -> Iterator[Line]:
     rows = [("faults", "targets", "active", "effect")]
     for effect in record.effects[:MAX_FAULTS]:
         # `done` reads like `3 nodes killed`. `downgraded` says why the fault did less than was planned.
-        result = effect.done + (f" ({format_fault_detail(effect.downgraded)})" if effect.downgraded else "")
-        targets = truncate_text(format_fault_detail(effect.detail), 80) or ", ".join(effect.targets) or "–"
+        result = effect.done + (f" ({effect.downgraded})" if effect.downgraded else "")
+        targets = truncate_text(effect.detail, 80) or ", ".join(effect.targets) or "–"
         rows.append(
             (
                 f"{fault_name(effect.family)} #{effect.unit}",

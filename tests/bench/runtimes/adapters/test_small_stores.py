@@ -162,7 +162,9 @@ def test_a_store_with_a_lone_primary_starts_with_crash_points_and_gets_walks():
 def test_churn_stays_within_its_group():
     test = Test(system="lagging_store:grouped", seed=1, faults="partition", clients=3)
     result = run(with_churn_plan(test, 4))
-    isolated = [each.detail.removesuffix(" (isolate)").split(" | ") for each in result.record.effects]
+    isolated = [
+        [side.strip("{}").replace(",", "") for side in each.detail.split(" / ")] for each in result.record.effects
+    ]
     assert result.grade == "valid"
     assert len(isolated) == 4
     assert all(min(sides, key=len) in ("b1", "b2", "b3") for sides in isolated)
@@ -217,10 +219,10 @@ def test_roles_are_polled_less_often_while_nothing_happens(monkeypatch):
 @pytest.mark.slow
 def test_a_search_shrinks_its_failure_without_another_rerun(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("splitbrain.bench.cli.explain.rerun_saved", None)
+    monkeypatch.setattr("splitbrain.bench.cli.found_failure.rerun_saved", None)
     grades = []
     monkeypatch.setattr(
-        "splitbrain.bench.cli.explain.shrink_with_notes", lambda run, *_: (grades.append(run.grade), [])
+        "splitbrain.bench.cli.found_failure.shrink_with_notes", lambda run, *_: (grades.append(run.grade), [])
     )
     assert main.run(["run", "raft", "--bug", "reads-locally", "--until-failure", "--seed=1", "-j1", "--shrink"]) == 1
     assert grades == ["invalid"]
