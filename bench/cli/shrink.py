@@ -26,7 +26,7 @@ from ..checking.stages import check_in_stages
 from ..definition import catalogue
 from ..definition.choices import with_choices
 from ..definition.test import Test
-from ..exit_codes import INVALID
+from ..exit_codes import INVALID, exit_code_for
 from ..investigation import Investigation, NotSaved
 from ..pipeline.run import RunResult
 from ..pipeline.run_writer import results_of
@@ -34,6 +34,8 @@ from ..regression.regression_test import regression_test_source
 from ..regression.stored_test import run_stored
 from ..runner.preparation import provenance_of, resolve
 from ..runner.progress import Progress
+from ..runner.replay_command import replay_command
+from ..runtimes.provenance import release_mismatch
 from ..runtimes.registry import runtime_kind_for
 from ..secondary_failures import secondary_failure_lines
 from ..shrinking.checkpoint import save_original
@@ -114,9 +116,7 @@ def command(recorded: str | None, emit_test: Path | None, runs_dir: Path, budget
         if unshrunk.record.unconfirmed_failure and not unshrunk.found_by:
             raise UsageError(f"{display_path(path)} has only an unconfirmed failure: {unshrunk.record.sentence}")
         if not unshrunk.found_by and not unshrunk.was_stopped:
-            raise UsageError(
-                f"{display_path(path)} does not fail with this code: it is {verdict_name(unshrunk.record.grade)}"
-            )
+            raise _not_reproduced(path, unshrunk, stored.provenance.release)
         preserve_failure_exit(lambda: unshrunk.found_by)
         if unshrunk.was_stopped:
             raise KeyboardInterrupt
@@ -158,6 +158,15 @@ def command(recorded: str | None, emit_test: Path | None, runs_dir: Path, budget
     search = {"attempts": outcome.runs, "finished": not outcome.interrupted}
     more = {"recorded": display_path(path), **search, "emitted": path_of(emit_test)}
     return result.exit_code, lambda: {**result_document(result), **more}
+
+
+def _not_reproduced(path: Path, rerun: RunResult, recorded_by: str) -> UsageError:
+    recorded = read_record(path)
+    if recorded and exit_code_for(recorded.grade) == INVALID and (mismatch := release_mismatch(recorded_by)):
+        return UsageError(
+            f"{display_path(path)} did not fail again; {mismatch}: use `{replay_command(path)}` to search around it"
+        )
+    return UsageError(f"{display_path(path)} does not fail with this code: it is {verdict_name(rerun.record.grade)}")
 
 
 def _size_announcer(progress: Reporter) -> Callable[[RunResult], None]:

@@ -18,6 +18,7 @@ from splitbrain.reports.formatting.text import printable
 from splitbrain.reports.model.failure import failed_checks
 from splitbrain.reports.model.pass_rule import permits_pass
 from splitbrain.reports.model.record import RunRecord
+from splitbrain.reports.terminal.brief import command_line
 from splitbrain.reports.terminal.line import Line
 from splitbrain.systems.database import programs_of
 
@@ -32,7 +33,9 @@ from ..regression.variations import FIRST_SEED, variation
 from ..runner.preparation import plan_of, resolve
 from ..runner.replay_command import command as command_of
 from ..runner.replay_command import replay_command
+from ..runner.search_command import search_command
 from ..runtimes.adapters.programs import find, versions
+from ..runtimes.provenance import release_mismatch
 from ..runtimes.registry import runtime_kind_for
 from ..storage.run_directory import read_checkers, read_plan, read_record, read_recorded, run_path
 from .common_options import budget, runs_dir
@@ -115,7 +118,10 @@ def command(
         return INVALID
     unmet = [f"{each.label} was not tested, because {each.unmet_need}." for each in tallies if each.unmet_need]
     show([Line(text, "unsure") for text in unmet])
-    return worst([result.exit_code, NOT_A_PASS if unmet or is_interrupted else VALID])
+    if mismatch := release_mismatch(stored.provenance.release):
+        show([Line(f"INCONCLUSIVE  {mismatch}", "unsure", verdict=True)])
+        show([command_line(f"Search {label}", search_command(test)) for label, test in tests.items()])
+    return worst([result.exit_code, NOT_A_PASS if unmet or mismatch or is_interrupted else VALID])
 
 
 def _run(test: Test, attempt: int, plan: Plan | tuple[Fault, ...] | None, runs_dir: Path, budget: Budget) -> Assessment:

@@ -43,6 +43,11 @@ class CampaignMetadata(Labels, frozen=True, kw_only=True):
     loaded_sizes: ResultSizes | None = None
     """The progress of the earlier campaign runs when this one started. Not stored up to release 0.10."""
 
+    @property
+    def release(self) -> str:
+        """The stamp of its runs, or "" if it is unknown."""
+        return next((each.release for each in self.provenance.values()), "")
+
 
 class RowWriter:
     """Appends result rows to a file under an exclusive lock. Use it as a context manager.

@@ -115,10 +115,12 @@ class RerunJobs:
             index = tracker.nearest(example.test)
             origin = signature_of(example, test.system, test.bug).origin
             if shrunk := _read_shrunk(self._runs_dir, example, test):
-                failure = FailureToConfirm(origin, test, shrunk.needs, is_isolated=shrunk.finder == origin.finder)
+                is_isolated = shrunk.finder == origin.finder
+                failure = FailureToConfirm(origin, example.recorded_by, test, shrunk.needs, is_isolated)
                 yield _Rerun(example.key, "plan", index, shrunk.test, failure)
             elif example in tracker.main_examples and not tracker.is_reproduced:
-                yield _Rerun(example.key, "plan", index, test, FailureToConfirm(origin, needs=example.needs or ()))
+                failure = FailureToConfirm(origin, example.recorded_by, needs=example.needs or ())
+                yield _Rerun(example.key, "plan", index, test, failure)
 
     def _jobs(self, reruns: Iterable[_Rerun]) -> list[Job]:
         """Create jobs with negative numbers, which cannot collide with planned jobs.

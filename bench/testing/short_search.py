@@ -1,0 +1,40 @@
+"""The search that a regression test of another release runs: the first seeds of `splitbrain run --until-failure`."""
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Final
+
+from splitbrain.errors import ContractError
+
+from ..campaign.execution.job import Job, run_job
+from ..campaign.execution.plan import CampaignPlan
+from ..campaign.execution.search_jobs import SearchJobs
+from ..definition.test import Test
+from ..pipeline.run import RunResult
+from ..runner.search_command import search_test
+from ..runtimes.registry import runtime_kind_for
+from ..search.cost_accounting import work_of
+
+PYTHON_OPERATIONS: Final = 100_000
+EXTERNAL_OPERATIONS: Final = 10_000
+"""The limits of a search, as counted by `work_of`. They are not times, so that any machine has the same result."""
+
+
+def short_search(failed: Test, runs_dir: Path) -> Iterator[RunResult]:
+    """Yield the runs of a search for this test's failure. Control runs that explain a failure are saved in `runs_dir`.
+
+    Raises ContractError if the system does not start.
+    """
+    first = Job(test=search_test(failed), runs_dir=str(runs_dir), skips_diagnosis=True)
+    search = SearchJobs([first], None)  # The stored coverage table would make the result depend on earlier commands.
+    remaining = EXTERNAL_OPERATIONS if runtime_kind_for(failed).is_expensive else PYTHON_OPERATIONS
+    for job in CampaignPlan(tests=(first,)).remaining_jobs(()):
+        results: list[RunResult] = []
+        row = run_job(search.planned(job), on_result=results.append)
+        if not results:
+            raise ContractError(f"{row.sentence}; to reproduce this, use `{row.command}`")
+        search.on_result(row)
+        yield results[0]
+        remaining -= row.effort.work if row.effort else work_of(results[0])
+        if remaining <= 0:
+            return
