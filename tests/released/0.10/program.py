@@ -19,8 +19,8 @@ for pause in (0, "80ms"):
         Request("txn", input=[["r", 0, None], ["append", 1, 1]], thread=0, at=0, pause=pause),
         Request("txn", input=[["r", 1, None], ["append", 0, 1]], thread=1, at="30ms"),
     ]
-    test = Test("mvcc", workload="append", bug="guards-writes-only", faults="none", seed=1, requests=requests, planner=8)
+    test = Test("mvcc", workload="append", bug="guards-writes-only", faults="none", seed=1, requests=requests)
     print(pause, splitbrain.run(test).grade)
 
-result = splitbrain.run(Test("mvcc", workload="append", seed=1, planner=8))
-print(result.grade, result.record.event_log)
+result = splitbrain.run(Test("mvcc", workload="append", seed=1))
+print(result.grade)

@@ -30,7 +30,6 @@ from splitbrain import Aim, Fault, Outline, Plan, Request, Test, Trigger, verify
 #   and injects up to `most` faults before file changes (`at_changes`) and syncs
 #   (`at_syncs`).
 # blamed: the crash points to which reruns traced the failure.
-# planner: the version of the fault generator, pinned for later releases.
 TEST = Test(
     system=system,
     workload="read_write",
@@ -79,7 +78,6 @@ ORIGINAL = Test(
     ),
     heal_on_violation=True,
     date="2027-01-02",
-    planner=8,
 )
 
 

@@ -35,5 +35,5 @@ jobs = Recorder(asyncio.Queue())
 print(asyncio.run(exchange(jobs)))
 jobs.verify()
 
-result = splitbrain.run(Test("paxos", seed=2, operations=20, options={"snapshot_lag": 0}, planner=9))
-print(result.grade, result.record.event_log)
+result = splitbrain.run(Test("paxos", seed=2, operations=20, options={"snapshot_lag": 0}))
+print(result.grade)

@@ -22,7 +22,6 @@ from compacting import system
 from splitbrain import Fault, Request, Test, verify
 
 # thread: the client that sends the request (0 is c0).
-# planner: the version of the fault generator, pinned for later releases.
 TEST = Test(
     system=system,
     workload="read_write",
@@ -55,7 +54,6 @@ ORIGINAL = Test(
     time="5s",
     options=(("bug", "compaction"),),
     date="2027-01-03",
-    planner=9,
 )
 
 

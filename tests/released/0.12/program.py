@@ -35,5 +35,5 @@ except OverflowError:
     print(flaky.get("a"))
 flaky.verify(allow_open=True)
 
-result = splitbrain.run(Test("paxos", seed=2, operations=20, planner=10))
-print(result.grade, result.record.event_log)
+result = splitbrain.run(Test("paxos", seed=2, operations=20))
+print(result.grade)

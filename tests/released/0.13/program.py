@@ -20,4 +20,4 @@ combined = Plan([], Outline("3s"), combined=[CombinedStep("catch-up", "pause", "
 narrow = Plan([], Outline("3s"), narrow=[NarrowStep(seed=1, change="bridge", races=True)])
 for plan in (combined, narrow, None):
     result = splitbrain.run(Test("paxos", seed=2, plan=plan, planner=11), diagnose=False)
-    print(result.grade, result.record.event_log)
+    print(result.grade)

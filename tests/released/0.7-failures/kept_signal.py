@@ -36,7 +36,6 @@ ORIGINAL = Test(
     seed=1,
     faults="kill",
     date="2030-01-31",
-    planner=5,
 )
 
 

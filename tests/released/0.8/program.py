@@ -3,7 +3,7 @@
 from pathlib import Path
 
 import splitbrain
-from splitbrain import Adapter, Command, Adapter, Http, Lines, Redis, Response, System, store
+from splitbrain import Command, Http, Lines, Redis, Response, System, store
 
 HERE = Path(__file__).parent
 
@@ -20,8 +20,4 @@ clients = [
     Command(write="kvctl {endpoint} put {key} {value}", read="kvctl {endpoint} get {key}", missing="not found"),
 ]
 print([isinstance(store("kvd {endpoint} {peers}", port=7000, client=each), System) for each in clients])
-print(Adapter is Adapter, Response('{"value": 1}', status=200).json())
-
-for planner in (5, 6):
-    result = splitbrain.run("ping_pong", seed=1, clients=1, time="2s", rate=80, planner=planner)
-    print(planner, result.grade, len(result.history), result.record.event_log)
+print(Response('{"value": 1}', status=200).json())

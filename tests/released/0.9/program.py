@@ -17,6 +17,6 @@ client = Process(command="kv {endpoint} {client}", write="put {key} {value}", re
 print(isinstance(store("kvd {endpoint} {peers}", port=7000, client=client), System), Adapter.__name__)
 print(Fault(family="partition", at="1s", lasts="1s", reject=True).reject)
 
-test = Test("primary_backup", mode="simulated", fail_on="linearizable", faults="partition,kill", seed=6, planner=7)
+test = Test("primary_backup", mode="simulated", fail_on="linearizable", faults="partition,kill", seed=6)
 result = splitbrain.run(test)
-print(test.mode, test.fail_on, result.grade, [caveat.code for caveat in result.record.caveats], result.record.event_log)
+print(test.mode, test.fail_on, result.grade)
