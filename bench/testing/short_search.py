@@ -11,13 +11,17 @@ from ..campaign.execution.plan import CampaignPlan
 from ..campaign.execution.search_jobs import SearchJobs
 from ..definition.test import Test
 from ..pipeline.run import RunResult
+from ..runner.preparation import resolve
+from ..runner.prepared_run import deploy
 from ..runner.search_command import search_test
 from ..runtimes.registry import runtime_kind_for
 from ..search.cost_accounting import work_of
 
-PYTHON_OPERATIONS: Final = 100_000
-EXTERNAL_OPERATIONS: Final = 10_000
-"""The limits of a search, as counted by `work_of`. They are not times, so that any machine has the same result."""
+PYTHON_LIMIT: Final = 400_000
+EXTERNAL_LIMIT: Final = 30_000
+"""A search ends after this many operations (`work_of`) divided by the number of servers, which each add to the cost of
+an operation. A time limit would give another result on each machine.
+"""
 
 
 def short_search(failed: Test, runs_dir: Path) -> Iterator[RunResult]:
@@ -27,7 +31,8 @@ def short_search(failed: Test, runs_dir: Path) -> Iterator[RunResult]:
     """
     first = Job(test=search_test(failed), runs_dir=str(runs_dir), skips_diagnosis=True)
     search = SearchJobs([first], None)  # The stored coverage table would make the result depend on earlier commands.
-    remaining = EXTERNAL_OPERATIONS if runtime_kind_for(failed).is_expensive else PYTHON_OPERATIONS
+    limit = EXTERNAL_LIMIT if runtime_kind_for(failed).is_expensive else PYTHON_LIMIT
+    remaining = limit // len(deploy(resolve(first.test)[0], first.test).servers)
     for job in CampaignPlan(tests=(first,)).remaining_jobs(()):
         results: list[RunResult] = []
         row = run_job(search.planned(job), on_result=results.append)

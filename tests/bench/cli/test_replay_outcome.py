@@ -80,7 +80,7 @@ def test_another_option_is_an_edit():
 @pytest.mark.parametrize("fields", [{}, failing("SIGSEGV") | {"cut_short": True}])
 def test_only_a_complete_failure_is_searched_for(fields):
     made = replay(result_of(TEST, **fields), result_of(TEST))
-    assert stored_failure(Path(), TEST, made.recorded) is None
+    assert stored_failure(Path(), TEST, made.recorded, "") is None
     assert made.has_same_events is (None if fields else True)
 
 
@@ -103,7 +103,7 @@ def test_the_related_test_and_the_needs_of_a_stored_failure(test, other, folder,
 
     recorded = results(result_of(test, episodes=["admin.compact"], **failing("SIGSEGV")))
     force_setattr(recorded.record.tested, "shutdown_crashes", 1)
-    failure = stored_failure(Path(folder), test, recorded)
+    failure = stored_failure(Path(folder), test, recorded, "")
     assert failure.related_test == (None if other is test else other)
     assert tuple(failure.needs) == (*needs, "clean-shutdown")
 
@@ -111,7 +111,7 @@ def test_the_related_test_and_the_needs_of_a_stored_failure(test, other, folder,
 def test_a_pass_in_real_time_confirms_no_fix():
     made = replay(result_of(TEST, **failing("SIGSEGV"), event_log=""), result_of(TEST, event_log=""), is_edited=True)
     assert (made.outcome, made.exit_code, made.has_same_events) == ("inconclusive", 2, None)
-    assert stored_failure(Path(), TEST, made.recorded) is None
+    assert stored_failure(Path(), TEST, made.recorded, "") is None
 
 
 @pytest.mark.parametrize(
@@ -143,11 +143,11 @@ def test_a_failure_is_recognized_by_its_origin_its_cause_or_its_key():
     recorded, failure = results(failed), failure_of(failed)
     unknown = replace(recorded, origin=None, cause="other", violation=None)
     for stored in (replace(unknown, origin=recorded.origin), replace(unknown, cause=recorded.cause)):
-        assert stored_failure(Path(), TEST, stored).matches(failure)
-    assert not stored_failure(Path(), TEST, unknown).matches(failure)
+        assert stored_failure(Path(), TEST, stored, "").matches(failure)
+    assert not stored_failure(Path(), TEST, unknown, "").matches(failure)
 
     stale = replace(recorded.violation, found_by="linearizable", kind="stale read")
-    matches = stored_failure(Path(), TEST, replace(unknown, violation=stale)).matches
+    matches = stored_failure(Path(), TEST, replace(unknown, violation=stale), "").matches
     lost_write = Failure("answer", Origin("linearizable", "lost write"), "lost write", 0, "", anomaly="lost write")
     assert (matches(lost_write), matches(failure)) == (True, False)
 
@@ -155,13 +155,13 @@ def test_a_failure_is_recognized_by_its_origin_its_cause_or_its_key():
 @pytest.mark.parametrize("name", ["SIGSEGV", "liveness"])
 def test_results_of_format_1_recognize_a_failure_by_its_finder(name):
     failures = {each: failure_of(result_of(TEST, **failing(each))) for each in ("SIGSEGV", "liveness")}
-    matches = stored_failure(Path(), TEST, Results(record=result_of(TEST, **failing(name)).record)).matches
+    matches = stored_failure(Path(), TEST, Results(record=result_of(TEST, **failing(name)).record), "").matches
     assert [each for each, failure in failures.items() if matches(failure)] == [name]
 
 
 def test_results_of_format_1_recognize_the_failure_of_their_checker():
     path = Path(__file__).parents[2] / "released/0.2/runs/03-shrunk-raft-invalid"
-    matches = stored_failure(path, TEST, read_results(path)).matches
+    matches = stored_failure(path, TEST, read_results(path), "").matches
     failures = [Failure("answer", Origin(checker, "stale read"), "", 0, "") for checker in ("linearizable", "set")]
     assert list(map(matches, failures)) == [True, False]
 

@@ -146,3 +146,33 @@ def test_the_control_runs_decide_a_test_with_chosen_settings(first, decided, is_
     monkeypatch.setattr(stored_test, "controls_of", lambda test: controls)
     result = run_controlled(ORIGINAL, lambda test: result_of(test, **first), None)
     assert (result.test, result.interrupted) == (ORIGINAL if is_first else SHRUNK, False)
+
+
+@pytest.mark.parametrize(
+    ("searched", "status", "reason"),
+    [
+        (None, "inconclusive", "may execute its test differently"),
+        ([{}, inconclusive("no-fault-effect", "inert")], "passed", ""),
+        ([{}, failing("SIGSEGV")], "failed", "found the same failure"),
+        ([{}, failing("liveness")], "failed", "found a different failure"),
+        ([{}, inconclusive("checker-error", "unknown")], "failed", "ended with this run"),
+        ([{}, *[inconclusive("no-fault-effect", "inert")] * 2], "inconclusive", "most runs of a search"),
+    ],
+)
+def test_only_a_search_shows_that_the_failure_of_another_release_is_gone(monkeypatch, searched, status, reason):
+    monkeypatch.setattr(variations, "PYTHON_COUNTS", Counts(shrunk=2, unshrunk=2, dense=0))
+    monkeypatch.setattr(stored_test, "run", lambda test, progress: result_of(test, READ))
+
+    def search(test):
+        assert test == ORIGINAL
+        return (result_of(test, READ, **fields) for fields in searched)
+
+    assessment = run_stored(
+        SHRUNK,
+        changed(GUARDED, recorded_by=""),
+        run_first=lambda test: result_of(test, READ),
+        search=search if searched else None,
+    )
+    assert assessment.status == status
+    assert reason in assessment.reason
+    assert len(assessment.search_runs) == (2 if status == "passed" else 0)

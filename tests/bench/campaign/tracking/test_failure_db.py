@@ -27,6 +27,7 @@ from splitbrain.bench.campaign.tracking.resolution import chance_of_none, is_res
 from splitbrain.bench.cli import main
 from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.regression.variations import FIRST_SEED, variations
+from splitbrain.bench.runtimes.provenance import release_mismatch, release_stamp
 from splitbrain.bench.search.risky_settings import with_aim
 from splitbrain.bench.storage.lookup import outdated_warning, resolve_campaign
 from splitbrain.reports.metrics.crash_points import RunCoverage
@@ -93,6 +94,8 @@ class Scripted:
                 return replace(row, confirmation=Confirmation("failed"))
             rows.append(row)
         passes = sum(row.passed for row in rows)
+        if mismatch := release_mismatch(job.confirms.recorded_by):
+            return replace(rows[0], confirmation=Confirmation("inconclusive", passes, mismatch))
         return replace(
             rows[0], confirmation=Confirmation("passed" if 2 * passes > len(rows) else "inconclusive", passes)
         )
@@ -184,6 +187,22 @@ def test_the_example_is_rerun_first_and_a_failure_may_regress(run_nightly: Night
     assert run_nightly(".", 100) == GONE
     assert run_nightly(".", 1) == (0, {})
     assert run_nightly(failing_on_seed(1), 1) == (1, {"back": 1})
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("stamp", [{}, {"recorded_by": "0.13 on Python 3.11"}])
+def test_only_statistics_resolve_a_group_of_another_release(run_nightly: NightlyCampaigns, stamp: dict) -> None:
+    assert run_nightly(failing_on_seed(1), 2) == NEW
+    file = Path("runs/n/causes.json")
+    stored = json.loads(file.read_text())
+    (example,) = stored["causes"][0]["examples"]
+    assert example.pop("recorded_by") == release_stamp()
+    example |= stamp
+    file.write_text(json.dumps(stored))
+
+    assert run_nightly(".", 1) == OPEN
+    assert [job.confirms.recorded_by for job in run_nightly.begun if job.confirms] == [stamp.get("recorded_by", "")]
+    assert [run_nightly(".", seeds) for seeds in (36, 1)] == [OPEN, GONE]  # 1 of 2 runs failed: 2 / (2 + 38) = 5%
 
 
 @pytest.mark.parametrize(("kind", "causes"), [("stall", 1), ("write", 2)])
