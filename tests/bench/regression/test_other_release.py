@@ -2,12 +2,14 @@
 
 import json
 import shlex
+import subprocess
 from pathlib import Path
 
 import pytest
 from seed_search import failing
+from traced import needs_tracer, require
 
-from splitbrain import Request, Test, verify
+from splitbrain import Fault, Request, Test, run, verify
 from splitbrain.bench.regression import variations
 from splitbrain.bench.regression.variations import Counts
 from splitbrain.bench.runtimes.provenance import release_mismatch, release_stamp
@@ -15,6 +17,13 @@ from splitbrain.bench.testing import short_search
 
 pytestmark = pytest.mark.usefixtures("in_tmp_path")
 
+SERVER = Path(__file__).parents[2] / "released" / "0.9" / "kvd.c"
+STORE = """
+from splitbrain import Lines, store
+
+client = Lines(write="set {key} {value}", read="get {key}", ok="ok", missing="null")
+system = store("./server {address} {port}", port=7000, servers=1, client=client)
+"""
 OTHER_RELEASES = [{"splitbrain": "0.13.0"}, {"python": "3.11.2"}]
 
 
@@ -118,3 +127,23 @@ def test_shrinking_does_not_call_a_missed_failure_valid(cli, record):
     edit(directory / "test.json", "test", bug=None)
     assert f"splitbrain replay {directory}" in cli("shrink --emit-test test_found.py", directory, expect=254).stderr
     assert not Path("test_found.py").exists()
+
+
+@pytest.mark.slow
+@needs_tracer
+def test_versions_without_the_failure_of_another_release_are_inconclusive(cli):
+    require("cc")
+    subprocess.run(["cc", "-pthread", "-o", "kvd", SERVER], check=True)
+    Path("server").write_text(f'#!/bin/sh\nrm -f data\nexec {Path("kvd").resolve()} "$@"\n')
+    Path("server").chmod(0o755)
+    Path("two_versions.py").write_text(STORE)
+    kill = Fault(family="kill", on="n1", at="1s", lasts="100ms")
+    requests = [Request("write", "x", 1, at="100ms"), Request("read", "x", at="2s"), Request("read", "x", at="2.5s")]
+    run(Test("two_versions.py:system", seed=1, clients=1, schedule=[kill], requests=requests, time="3s"), "run")
+
+    command = "versions run --runs 1 --binary new=./kvd"
+    cli(command, expect=0)
+    edit(Path("run/test.json"), "provenance", **OTHER_RELEASES[0])
+    cli(command, "--binary", "old=./server", expect=1)
+    search = cli(command, expect=2).stdout.splitlines()[-1].partition("splitbrain ")[2]
+    cli(search, "--faults", "none", "--seeds", 1, "-j", 1, expect=0)
