@@ -19,7 +19,7 @@ from splitbrain.bench.campaign.execution.inventory import Inventory, mismatches
 from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.regression.regression_test import regression_test_source
 from splitbrain.bench.runtimes.arch.host import ARCHITECTURES, host_architecture_name
-from splitbrain.bench.runtimes.provenance import host_changes
+from splitbrain.bench.runtimes.provenance import host_changes, release_stamp
 from splitbrain.bench.storage.run_directory import read_recorded
 
 RELEASED = Path(__file__).parents[2] / "released"
@@ -141,7 +141,10 @@ def test_an_emitted_test_can_fail_but_not_pass(tmp_path, monkeypatch):
 def test_a_regression_test_of_python_nodes_passes(capsys):
     test = Test("primary_backup", seed=1, faults="none", operations=20)
     try:
-        assert verify(test, kept_for="linearizable: stale read", recorded_on=OTHER).grade == "valid"
+        assert (
+            verify(test, kept_for="linearizable: stale read", recorded_by=release_stamp(), recorded_on=OTHER).grade
+            == "valid"
+        )
     except SkipTest as skip:
         pytest.fail(str(skip))
     assert "to confirm the fix" in capsys.readouterr().out

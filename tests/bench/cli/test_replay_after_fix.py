@@ -13,6 +13,7 @@ from seed_search import failing
 from splitbrain import Fault, Request, Test, run, verify
 from splitbrain.bench.regression.stored_test import StoredFailure, run_stored
 from splitbrain.bench.runner.search_command import search_command
+from splitbrain.bench.runtimes.provenance import release_stamp
 from splitbrain.systems.key_value import KeyValueClient
 from splitbrain.systems.primary_backup.bugs import AnswersFirst
 from splitbrain.systems.raft.system import system as raft
@@ -112,7 +113,7 @@ def test_a_bug_that_other_timing_hides_is_found_in_a_variant(cli):
     assert (replayed["outcome"], replayed["exit_code"], replayed["confirm"]) == ("same-failure", 1, None)
     assert replay(cli, replayed["run"])["same"]
     with pytest.raises(AssertionError):
-        verify(passed.test, kept_for="linearizable: lost write")
+        verify(passed.test, kept_for="linearizable: lost write", recorded_by=release_stamp())
 
 
 @pytest.mark.slow
@@ -143,7 +144,7 @@ def test_a_fix_that_stops_serving_does_not_pass(cli, monkeypatch):
     replayed = replay(cli, "failed")
     assert (replayed["outcome"], replayed["exit_code"]) == ("inconclusive", 2)
     with pytest.raises(AssertionError, match="a variation of this test failed"):
-        verify(test, kept_for="accepted-first")
+        verify(test, kept_for="accepted-first", recorded_by=release_stamp())
 
 
 @pytest.mark.slow

@@ -51,7 +51,8 @@ def test_only_the_current_stamp_is_the_same_release():
 
 def blind_test(bug):
     """Neither this test nor its variations can show a bug, because they have no faults and no reads."""
-    return Test("primary_backup", seed=1, bug=bug, faults="none", time="1s", requests=[Request("write", "x", 1, at=0)])
+    requests = [Request("write", "x", 1, at=0)]
+    return Test("primary_backup", seed=1, bug=bug, faults="none", time="1s", requests=requests, fail_on="linearizable")
 
 
 @pytest.mark.slow

@@ -17,6 +17,7 @@ from splitbrain import (
     verify,
 )
 from splitbrain.bench.regression.needs import stored_service, unmet_service
+from splitbrain.bench.runtimes.provenance import release_stamp
 from splitbrain.reports.model.run_counts import RunCounts
 
 
@@ -88,17 +89,25 @@ def regression_test(system):
 
 @pytest.mark.slow
 def test_a_server_that_is_dead_after_its_restart_is_no_fix(tmp_path):
-    assert verify(regression_test(fixed), kept_for="unique-ids", runs_dir=tmp_path)
+    assert verify(regression_test(fixed), kept_for="unique-ids", recorded_by=release_stamp(), runs_dir=tmp_path)
     with pytest.raises(AssertionError, match="INCONCLUSIVE  this test no longer tests for its failure"):
-        verify(regression_test(dead), kept_for="unique-ids", runs_dir=tmp_path)
+        verify(regression_test(dead), kept_for="unique-ids", recorded_by=release_stamp(), runs_dir=tmp_path)
 
 
 @pytest.mark.slow
 def test_a_stored_number_of_served_requests_is_required(tmp_path):
     test = Test(fixed, seed=1, operations=20, faults=[Fault(family="kill", at="10ms", lasts="8ms")])
-    verify(test, kept_for="unique-ids", needs=["served-after-faults=30"], runs_dir=tmp_path)
+    verify(
+        test, kept_for="unique-ids", recorded_by=release_stamp(), needs=["served-after-faults=30"], runs_dir=tmp_path
+    )
     with pytest.raises(AssertionError, match="are served after the faults, against 300 in the failed run"):
-        verify(test, kept_for="unique-ids", needs=["served-after-faults=300"], runs_dir=tmp_path)
+        verify(
+            test,
+            kept_for="unique-ids",
+            recorded_by=release_stamp(),
+            needs=["served-after-faults=300"],
+            runs_dir=tmp_path,
+        )
 
 
 @pytest.mark.parametrize(
