@@ -17,11 +17,11 @@ from ..runner.search_command import search_test
 from ..runtimes.registry import runtime_kind_for
 from ..search.cost_accounting import work_of
 
-PYTHON_LIMIT: Final = 400_000
-EXTERNAL_LIMIT: Final = 30_000
-"""A search ends after this many operations (`work_of`) divided by the number of servers, which each add to the cost of
-an operation. A time limit would give another result on each machine.
-"""
+PYTHON_LIMIT: Final = 80_000
+EXTERNAL_LIMIT: Final = 10_000
+"""A search ends after this many operations (`work_of`). A time limit would give another result on each machine."""
+USUAL_SERVERS: Final = 5
+"""With more servers an operation costs more, so the limit falls in proportion."""
 
 
 def short_search(failed: Test, runs_dir: Path) -> Iterator[RunResult]:
@@ -32,7 +32,8 @@ def short_search(failed: Test, runs_dir: Path) -> Iterator[RunResult]:
     first = Job(test=search_test(failed), runs_dir=str(runs_dir), skips_diagnosis=True)
     search = SearchJobs([first], None)  # The stored coverage table would make the result depend on earlier commands.
     limit = EXTERNAL_LIMIT if runtime_kind_for(failed).is_expensive else PYTHON_LIMIT
-    remaining = limit // len(deploy(resolve(first.test)[0], first.test).servers)
+    servers = deploy(resolve(first.test)[0], first.test).servers
+    remaining = limit * USUAL_SERVERS // max(USUAL_SERVERS, len(servers))
     for job in CampaignPlan(tests=(first,)).remaining_jobs(()):
         results: list[RunResult] = []
         row = run_job(search.planned(job), on_result=results.append)

@@ -67,7 +67,7 @@ def test_a_regression_test_of_another_release_searches_for_its_failure():
 
 @pytest.mark.slow
 def test_the_test_of_a_fixed_bug_passes_after_the_search(monkeypatch, capsys):
-    monkeypatch.setattr(short_search, "PYTHON_LIMIT", 3_000)
+    monkeypatch.setattr(short_search, "PYTHON_LIMIT", 1_000)
     assert verify(blind_test(None), kept_for="linearizable: lost write").grade == "valid"
     assert f'recorded_by="{release_stamp()}"' in capsys.readouterr().out
 
@@ -78,7 +78,7 @@ def test_the_search_is_deterministic_and_limited_in_operations(monkeypatch):
         monkeypatch.setattr(short_search, "PYTHON_LIMIT", limit)
         return [result.record.event_log for result in short_search.short_search(blind_test(None), Path("runs"))]
 
-    short, long = search(3_000), search(6_000)
+    short, long = search(1_000), search(2_000)
     assert short == long[: len(short)] != long
 
 
