@@ -44,6 +44,11 @@ class CampaignMetadata(Labels, frozen=True, kw_only=True):
     loaded_sizes: ResultSizes | None = None
     """The progress of the earlier campaign runs when this one started, if it is known."""
 
+    @property
+    def release(self) -> str:
+        """The stamp of its runs, or "" if it is unknown."""
+        return next((each.release for each in self.provenance.values()), "")
+
 
 class RowWriter:
     """Appends result rows to a file under an exclusive lock. Use it as a context manager.
