@@ -2,7 +2,6 @@
 
 import json
 import re
-import runpy
 import shutil
 import subprocess
 import sys
@@ -12,7 +11,7 @@ from pathlib import Path
 import pytest
 from traced import needs_tracer
 
-from splitbrain import Group, UsageError
+from splitbrain import UsageError
 from splitbrain.bench.cli.new import command as new
 from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.kits import labrpc, unixrpc
@@ -90,20 +89,6 @@ def test_installation_only_adds_files_and_can_be_repeated(tmp_path: Path, layout
 def test_only_one_kit_recognizes_a_layout(tmp_path: Path, layout: str) -> None:
     Solution(tmp_path, layout)
     assert [name for name, kit in KITS.items() if kit.detect(tmp_path)] == [KINDS[layout]]
-
-
-@pytest.mark.parametrize(
-    ("layout", "lab", "arguments"),
-    [("classic", "raft", {"maxraftstate": ("500", "-1")}), ("unixrpc", "primary_backup", {"durable": False})],
-)
-def test_a_declaration_of_0_10_gets_the_current_settings(
-    tmp_path: Path, layout: str, lab: str, arguments: dict
-) -> None:
-    Solution(tmp_path, layout).install()
-    declare = runpy.run_path(str(tmp_path / "splitbrain_go.py"))["lab"]
-    system = declare(lab, {"server": Group()}, **arguments)
-    assert system.lab.partitions_reject == (layout == "unixrpc")
-    assert system.lab.reports_roles == (layout == "unixrpc")  # The classic stand-in has no Raft library.
 
 
 def test_the_most_complete_of_several_copies_is_chosen(tmp_path: Path) -> None:

@@ -1,4 +1,4 @@
-"""A Raft server in C with planted bugs. A stored event hash depends on its behavior (tests/released/test_seeds.py)."""
+"""A Raft server in C with planted bugs."""
 
 import shutil
 import subprocess

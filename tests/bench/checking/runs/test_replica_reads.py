@@ -45,10 +45,14 @@ def test_the_reason_counts_the_writes_of_each_server() -> None:
 
 
 @pytest.mark.parametrize(
-    ("pattern", "matches_loss"),
-    [("durable-writes", True), (f"durable-writes: {MISSING}", True), (f"durable-writes: {LAGGING}", False)],
+    ("pattern", "matches"),
+    [
+        ("durable-writes*", [True, True]),
+        (f"durable-writes: {MISSING}", [False, True]),
+        (f"durable-writes: {LAGGING}", [True, False]),
+    ],
 )
-def test_released_patterns_match_a_lag_but_a_known_lag_hides_no_loss(pattern: str, matches_loss: bool) -> None:
+def test_a_known_lag_hides_no_loss(pattern: str, matches: list[bool]) -> None:
     known = {}
     for result in checked("xy", "", ""), checked("x", "", ""):
         failure = failure_of(result)
@@ -58,7 +62,7 @@ def test_released_patterns_match_a_lag_but_a_known_lag_hides_no_loss(pattern: st
             "store", None, failure.origin, cause=failure.cause, formerly=cause_formerly(result)
         )
         known[signature.key] = is_known(signature, failure.name, ["store"], [pattern])
-    assert list(known.values()) == [True, matches_loss]
+    assert list(known.values()) == matches
 
 
 @pytest.mark.parametrize(("clients", "expected"), [(5, ("vacuous", "unread-servers")), (6, ("valid", ""))])

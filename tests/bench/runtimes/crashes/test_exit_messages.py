@@ -67,7 +67,7 @@ def test_an_erlang_crash_is_recognized_as_release_0_12_stored_it(name, exit_with
     signature = FailureSignature("kv", None, failure.origin)
     assert FailureSignature("kv", None, Origin(CRASH, error="exit code 1")).key in signature.keys
     assert failure.has_key("crash: exit code 1")
-    assert is_known(signature, failure.name, ["kv"], ["crash: exit code 1"])
+    assert is_known(signature, failure.name, ["kv"], ["crash: exit code 1*"])
 
 
 def test_a_fatal_record_after_a_handled_exception_is_quoted(exit_with):
