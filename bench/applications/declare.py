@@ -78,7 +78,7 @@ def hashes_of(name: str, options: Mapping[str, str]) -> dict[str, str]:
     """Return short hashes of the test programs, images and service settings, keyed by description."""
     loaded = _load(Path(name.partition("#")[0]), options)
     hashes: dict[str, str] = {}
-    # If several templates have a program of one name, stored runs know the last one by that plain name.
+    # If several templates have a program of one name, only the last one gets that plain name.
     for template_name, template in reversed(list(loaded.templates.items())):
         for program_name, program in template.items():
             key = f"{template_name}/{program_name}" if program_name in hashes else program_name

@@ -13,7 +13,7 @@ GENERATED_MARKERS: Final = ("pyvenv.cfg", "*/campaign.json", "*/*/history.jsonl"
 """These identify a virtual environment or a runs directory with any name."""
 
 
-def included_paths(patterns: str, *, skips_secrets: bool = True) -> Iterator[Path]:
+def included_paths(patterns: str) -> Iterator[Path]:
     """Yield the absolute paths that comma-separated patterns select. A folder selects its contents too.
 
     `certs` selects the keys in that folder, because the user chose it. `.` and `*` choose nothing in particular, so
@@ -23,7 +23,7 @@ def included_paths(patterns: str, *, skips_secrets: bool = True) -> Iterator[Pat
         folder = Path(os.path.abspath(pattern.rstrip("*/")))
         # The pattern covers the whole working directory, as `.`, `*` and `..` do.
         if Path.cwd().is_relative_to(folder):
-            yield from _contents(folder, is_likely_secret if skips_secrets else _never)
+            yield from _contents(folder, is_likely_secret)
             continue
         matches = [pattern] if os.path.exists(pattern) else glob.glob(pattern, recursive=True)
         for match in matches:
@@ -31,11 +31,7 @@ def included_paths(patterns: str, *, skips_secrets: bool = True) -> Iterator[Pat
             if "__pycache__" not in path.parts:
                 yield path
                 # Even in a chosen folder, skip hidden entries such as `.env` and `.ssh`.
-                yield from _contents(path, is_hidden_secret if skips_secrets else _never)
-
-
-def _never(_: Path) -> bool:
-    return False
+                yield from _contents(path, is_hidden_secret)
 
 
 def _contents(folder: Path, is_secret: Callable[[Path], bool]) -> Iterator[Path]:

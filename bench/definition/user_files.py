@@ -10,8 +10,7 @@ import shlex
 import shutil
 import sys
 import sysconfig
-from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -83,27 +82,6 @@ def hashes(test: Test) -> dict[str, str]:
             digests_by_name |= {name: [digest] for name, digest in of_services.items()}
     # Files in different folders can have the same name, which then lists all their hashes.
     return {name: " ".join(sorted(digests)) for name, digests in sorted(digests_by_name.items())}
-
-
-def comparable_hashes(test: Test, recorded: Mapping[str, str]) -> dict[str, str]:
-    """Return `hashes`, and also those of a stored run's files that are unchanged, but now count as secrets.
-
-    For example, `--include .` selected `tokens.csv` up to release 0.9. That file is not missing.
-    """
-    current = hashes(test)
-    if recorded.items() <= current.items():
-        return current
-    for file in _modules(test):  # Releases up to 0.10 recorded `kv/system.py:system` without its package.
-        if file.path.name in recorded and file.name in current:
-            current.setdefault(file.path.name, current[file.name])
-    candidates = {*included_paths(test.include, skips_secrets=False), *unbundled_data(test)}
-    skipped = candidates - {file.path for file in project_files_of(test)}
-    for path in skipped:
-        digests = current.get(path.name, "").split()
-        unmatched = Counter(recorded.get(path.name, "").split()) - Counter(digests)
-        if unmatched and (digest := short_hash(path)) in unmatched:
-            current[path.name] = " ".join(sorted([*digests, digest]))
-    return current
 
 
 def short_hash(path: Path) -> str:

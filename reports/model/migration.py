@@ -85,7 +85,7 @@ def migrated_record(record: RunRecord) -> RunRecord:
 
 
 def migrated_summary(summary: TraceSummary) -> TraceSummary:
-    """Up to 0.8, a summary had no `table`."""
+    """Up to 0.8, a summary had no `table`. Up to 0.7, `look_at` began with the events that raised exceptions."""
     if summary.table:
         return summary
     best_first = sorted(summary.sentences, key=lambda step: (not step.is_failure, step.rank, -step.time))
@@ -95,7 +95,8 @@ def migrated_summary(summary: TraceSummary) -> TraceSummary:
         cells = Cells(nodes, label, note=detail, effects=(effect,) if effect else ())
         is_minor = step in best_first[MAX_MAIN_ROWS:]
         table.append(TableRow(time=step.time, cells=cells, is_failure=step.is_failure, is_minor=is_minor))
-    return replace(summary, table=tuple(table))
+    look_at = sorted(summary.look_at, key=summary.raised.__contains__)
+    return replace(summary, table=tuple(table), look_at=tuple(look_at))
 
 
 def migrated_violation(violation: Violation, cause: str) -> Violation:

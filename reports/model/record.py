@@ -247,10 +247,6 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
         """The words that introduce `command`: `Reproduce`, `Run again`, or a sentence with a caveat."""
         return COMMAND_LABELS.get(self.again, f"This {self.again}")
 
-    def before_shrinking(self) -> RunRecord:
-        """Return a copy whose `again` says that `command` reproduces the original run, not a shrunk one."""
-        return msgspec.structs.replace(self, again=f"{self.again}, as it was before shrinking")
-
     def size(self, operations: int) -> Size:
         """Return the size of the run, given the number of operations in its history."""
         return Size(operations, self.faults_begun, self.server_count)

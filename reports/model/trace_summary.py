@@ -99,8 +99,8 @@ class TraceSummary(msgspec.Struct, frozen=True, kw_only=True):
         note: The labelled `conclusions` as one string.
         lost: The time of the point of no return.
         events: Key events in detail.
-        look_at: The positions of the events to read first. The first one that is not in `raised` produced the failure.
-            Only releases up to 0.7 fill `raised`.
+        look_at: The positions of the events to read first. The first one produced the failure.
+        raised: Only for migration.py.
         needs: The ids of the required faults.
         states: The servers' variables at the end of a liveness failure.
         stuck_operation: Labelled facts about the first operation that was not served, and its client's timers.

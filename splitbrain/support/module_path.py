@@ -50,7 +50,7 @@ def initialize() -> None:
     if libraries := os.environ.get(LIBRARIES_VARIABLE):
         # Only Splitbrain's own child processes are known to run the Python that these were checked with.
         sys.path.insert(0 if inherited else len(sys.path), libraries)
-    # A hook adds a clock read to each import, which would change the stored runs of a simulated Python server.
+    # A hook slows down each import, so add it only if a name is hidden.
     if any(hidden_modules(folder).keys() - sys.modules.keys() for folder in sys.path if isinstance(folder, str)):
         add_import_hook()
 

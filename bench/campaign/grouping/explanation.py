@@ -99,15 +99,11 @@ class Explanation:
         return re.sub(r" \d+(?:-\d+)?", "", last.code) if last else ""
 
     def _last_event(self) -> Event | None:
-        """Return the event that produced the failure: the first one in `look_at`.
-
-        Releases up to 0.7 listed other events before it, and recorded those in `raised`.
-        """
+        """Return the event that produced the failure: the first one in `look_at`."""
         trace = self.trace_summary
         if trace is None or not trace.look_at:
             return None
-        last = next((position for position in trace.look_at if position not in trace.raised), None)
-        return next((event for event in trace.events if event.position == last), None)
+        return next((event for event in trace.events if event.position == trace.look_at[0]), None)
 
 
 def required_faults(results: Results, *, is_shrunk: bool) -> tuple[Effect, ...] | None:

@@ -16,11 +16,10 @@ from splitbrain.bench.campaign.execution.job import Job
 from splitbrain.bench.campaign.execution.pool import Limits
 from splitbrain.bench.cli.recorded_runs import in_bundle
 from splitbrain.bench.definition.input_files import current_hashes, input_hashes
-from splitbrain.bench.definition.user_files import comparable_hashes, file_at, hashes
+from splitbrain.bench.definition.user_files import file_at
 from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.runner.preparation import provenance_of
 from splitbrain.bench.runtimes.bundle import bundle_of
-from splitbrain.bench.runtimes.provenance import changed_files
 from splitbrain.bench.storage.run_directory import RunDirectory, StoredTest
 from splitbrain.bench.storage.stored_bundles import find_bundle, store_bundle
 
@@ -199,20 +198,6 @@ def test_a_truncated_bundle_is_reported_as_damaged(project):
     os.truncate(find_bundle(run), 100)
     with pytest.raises(UsageError, match="damaged"), in_bundle(run):
         pass
-
-
-@pytest.mark.parametrize("edited", ["tokens.csv", "kv.conf", "creds/kv.conf"])
-def test_a_stored_file_that_now_counts_as_a_secret_is_still_compared(project, edited):
-    files = {"tokens.csv": "1", "kv.conf": "2", "creds/kv.conf": "3"}
-    write(project, files)
-    recorded = hashes(Test("raft", include=",".join(files)))  # Release 0.9 selected them all with `--include .`.
-    test = Test("raft", include=".")
-    assert hashes(test) != recorded
-    assert comparable_hashes(test, recorded) == recorded
-
-    write(project, {edited: "changed"})
-    [change] = changed_files(recorded, comparable_hashes(test, recorded))
-    assert change.startswith(os.path.basename(edited))
 
 
 @pytest.mark.parametrize(

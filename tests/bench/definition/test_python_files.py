@@ -13,7 +13,7 @@ from splitbrain.bench.checking.files.checker_choice import model_named
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.definition.paths import rebase_name
 from splitbrain.bench.definition.python_files import locate
-from splitbrain.bench.definition.user_files import comparable_hashes, hashes
+from splitbrain.bench.definition.user_files import hashes
 
 PARTS = """
 from splitbrain.bench.workloads.kv import WORKLOAD
@@ -103,12 +103,6 @@ def test_a_shadowed_package_is_refused():
 def test_a_file_that_relies_on_being_a_script_remains_one(folder, source, module):
     write(folder, {"__init__.py": "", "helper.py": "", "store.py": source})
     assert locate(f"{folder}/store.py").name == module
-
-
-def test_a_file_that_was_recorded_without_its_package_is_unchanged():
-    test = Test("src/shop/absolute.py:system", seed=0)
-    recorded = {"absolute.py": hashes(test)["shop/absolute.py"]}
-    assert recorded.items() <= comparable_hashes(test, recorded).items()
 
 
 def test_a_configured_workload_is_found_from_another_folder():
