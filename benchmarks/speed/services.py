@@ -5,7 +5,7 @@
 An echo is a ten-byte round trip over asyncio streams. In a small test, five clients send a total of 100 reads and
 writes to a register server. For Splitbrain this is a whole `run`, including the workload and the linearizability check;
 the others only execute the requests. Rounds alternate, and medians are shown. simloop and simloom are included if they
-are installed (Python 3.12 or later).
+are installed.
 """
 
 import asyncio

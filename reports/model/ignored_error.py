@@ -18,7 +18,7 @@ _EXPLANATIONS: Final[dict[IgnoreReason, str]] = {
     "framework": "a framework caught it, and it is no programming error",
     "maybe-handled": "the server may have handled it",
     "client": "a client raised it",
-    "planner": "the release of this run's planner did not count it",
+    "planner": "a rule of an earlier release did not count it",
 }
 
 

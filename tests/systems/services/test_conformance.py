@@ -4,6 +4,7 @@ import json
 import re
 import subprocess
 import sys
+import uuid
 from collections import Counter
 from importlib.util import find_spec
 from pathlib import Path
@@ -46,6 +47,7 @@ REFUSED = {
     "terminals and other real files in a selector": "select.select([0], [], [], 0)",
     "`epoll` with `EPOLLET` or `EPOLLONESHOT`, as in Trio": "select.epoll().register(socket.socket(), select.EPOLLET)",
     "`os.eventfd`, `os.dup2`": "os.eventfd(0)",
+    "`os.timerfd_create`": "os.timerfd_create(time.CLOCK_MONOTONIC)",
     "signals from timers": "signal.alarm(0)",
 }
 """An expression for each feature in the manual's table of calls."""
@@ -76,6 +78,21 @@ def test_each_feature_in_the_manual_has_an_expression() -> None:
 def test_simulated_features(feature: str) -> None:
     with simulated(called_service.system) as asked:
         assert asked.ask("evaluate", "s1", SIMULATED[feature]) is True
+
+
+@pytest.mark.parametrize(("version", "time_ms"), [(6, "(id.time - 0x01B21DD213814000) / 10_000"), (7, "id.time")])
+def test_ordered_uuids_follow_the_clock_of_each_run(version: int, time_ms: str) -> None:
+    getattr(uuid, f"uuid{version}")()  # This must leave no state that the run sees.
+    is_right = f"id.version == {version} and abs({time_ms} - 1000 * time.time()) < 1000"
+    with simulated(called_service.system) as asked:
+        assert asked.ask("evaluate", "s1", f"all({is_right} for id in [uuid.uuid{version}()])")
+        assert asked.ask("evaluate", "s1", f"(ids := [uuid.uuid{version}() for _ in range(500)]) == sorted(set(ids))")
+
+
+def test_readinto_reads_a_simulated_pipe() -> None:
+    expression = "(os.write((ends := os.pipe())[1], b'abc'), os.readinto(ends[0], data := bytearray(2)), data)"
+    with simulated(called_service.system) as asked:
+        assert asked.ask("evaluate", "s1", f"{expression} == (3, 2, b'ab')")
 
 
 @pytest.mark.parametrize("feature", REFUSED)

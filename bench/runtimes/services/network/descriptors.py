@@ -130,6 +130,7 @@ FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
             os,
             {
                 "read": Endpoint.read,
+                "readinto": lambda end, buffer: scatter(end.read(total_size([buffer])), [buffer]),
                 "readv": lambda end, buffers: scatter(end.read(total_size(buffers)), buffers),
                 "sendfile": lambda end, source, offset, count: end.write(
                     os.pread(source, min(count, WINDOW_BYTES), offset)

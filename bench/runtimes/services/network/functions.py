@@ -47,6 +47,7 @@ NEW_CONNECTION: Final = Connection.__init__
 FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
     os: {
         "eventfd": rejecting("os.eventfd", "use `os.pipe` or `socket.socketpair`"),
+        "timerfd_create": rejecting("os.timerfd_create", "use the timers of asyncio or `threading`"),
         "dup2": rejecting("os.dup2", "file descriptors are shared by all nodes, so use `os.dup`"),
     },
     select: {"select": wait_for_files, "poll": Poll},

@@ -15,7 +15,7 @@ from collections.abc import Callable
 from types import ModuleType
 from typing import Any, Final
 
-from splitbrain.support.units import SECOND
+from splitbrain.support.units import MILLISECOND, SECOND
 
 from ..machine.machine import Machine
 
@@ -120,6 +120,23 @@ def _uuid1(machine: Machine, node: int | None = None, clock_seq: int | None = No
     return uuid.UUID(fields=fields, version=1)
 
 
+# Python's own `uuid6` and `uuid7` remember their last time, which would carry over from one node or run to the next.
+
+
+def _uuid6(machine: Machine, node: int | None = None, clock_seq: int | None = None) -> uuid.UUID:
+    """Version 1, with the most significant bits of its time first."""
+    first = _uuid1(machine, node, clock_seq)
+    high, low = divmod(first.time, 1 << 12)
+    return uuid.UUID(int=high << 80 | low << 64 | first.int % (1 << 64), version=6)
+
+
+def _uuid7(machine: Machine) -> uuid.UUID:
+    """Twelve bits hold the fraction of the millisecond, so that the values increase (RFC 9562, section 6.2)."""
+    milliseconds, rest_ns = divmod(_clock_ns(machine, time.CLOCK_REALTIME), MILLISECOND)
+    fraction = (rest_ns << 12) // MILLISECOND
+    return uuid.UUID(int=milliseconds << 80 | fraction << 64 | machine.random.getrandbits(62), version=7)
+
+
 def _mac_address(machine: Machine) -> int:
     """Return the node's MAC address, which is derived from its IP address."""
     return int.from_bytes(socket.inet_aton(machine.address)) | 0x02_00 << 32  # 02:00, then the four bytes
@@ -130,7 +147,7 @@ FUNCTIONS: Final[dict[ModuleType, dict[str, Replacement]]] = {
     random: {name: _wrap_random(name) for name in random.__all__ if not isinstance(getattr(random, name), type)},
     os: {"urandom": _bytes, "getrandom": _bytes},
     ssl: {"RAND_bytes": _bytes},
-    uuid: {"uuid1": _uuid1, "getnode": _mac_address},
+    uuid: {"uuid1": _uuid1, "uuid6": _uuid6, "uuid7": _uuid7, "getnode": _mac_address},
 }
 
 REAL_SEED: Final[Any] = random.Random.seed
