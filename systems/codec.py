@@ -5,14 +5,16 @@ with a field that may hold any `Message`, it is *labelled*: each nested message 
 """
 
 import inspect
+from annotationlib import Format, ForwardRef
 from collections.abc import Callable, Iterable
 from functools import cache
-from typing import Any, Literal, TypeAliasType, TypeGuard, Union, get_args, get_origin, get_type_hints
+from typing import Any, Literal, TypeAliasType, TypeGuard, TypeVar, Union, get_args, get_origin, get_type_hints
 
 import msgspec
 
 from splitbrain.errors import ContractError
 from splitbrain.histories.operation import Value
+from splitbrain.support.lazy_names import value_of
 
 from .node import ClientNode, Message, Node
 
@@ -152,19 +154,22 @@ def _is_invoke(node: type[Node], name: str) -> bool:
 def _handled_message_class(node: type[Node], name: str) -> type[Message]:
     where = f"{node.__qualname__}.{name}"
     try:
-        parameters = list(inspect.signature(getattr(node, name)).parameters.values())
+        signature = inspect.signature(getattr(node, name), annotation_format=Format.FORWARDREF)
     except TypeError:
         raise ContractError(f"{where} is not a method: names that begin with on_ are handlers") from None
-    except NameError as error:
-        raise ContractError(f"{where}: cannot read its annotations: {error}") from None
+    parameters = list(signature.parameters.values())
     if len(parameters) != 4:
         raise ContractError(f"{where} must take (self, ctx, src, msg): names that begin with on_ are handlers")
     message = parameters[3].annotation
+    if isinstance(message, ForwardRef):
+        raise ContractError(f"{where}: cannot read its annotations: {message.__forward_arg__} is not defined")
     if isinstance(message, str):  # A postponed annotation, such as "messages.Put".
         first, *others = message.split(".")
-        message = getattr(node, name).__globals__.get(first)
+        message = value_of(getattr(node, name).__globals__, first)
         for part in others:
             message = getattr(message, part, None)
+    while isinstance(message, TypeAliasType):
+        message = message.__value__
     if not _is_message(message):
         raise ContractError(f"{where}: annotate its last parameter with the message class that it takes")
     if name != f"on_{message.__name__}":
@@ -180,9 +185,14 @@ def _is_polymorphic(annotation: object) -> bool:
     return annotation is Message or annotation is Value
 
 
-def _nested_annotations(annotation: object) -> Iterable[object]:
-    if isinstance(annotation, TypeAliasType):
-        return (annotation.__value__,)
+def _is_alias(annotation: object) -> bool:
+    """Return whether a `type` statement defines it. A generic one may have arguments, as in `Pair[int]`."""
+    return isinstance(get_origin(annotation) or annotation, TypeAliasType)
+
+
+def _nested_annotations(annotation: Any) -> Iterable[object]:
+    if _is_alias(annotation):
+        return (annotation.__value__, *get_args(annotation))
     return get_type_hints(annotation).values() if _is_message(annotation) else get_args(annotation)
 
 
@@ -243,10 +253,12 @@ def _decode_labelled(payload: msgspec.Raw) -> Message:
 def _check_annotation(annotation: object, where: str, enclosing: tuple[object, ...] = ()) -> None:
     origin = get_origin(annotation)
     arguments: tuple[object, ...]
-    if annotation in _SCALARS or annotation in enclosing or _is_polymorphic(annotation):
+    # A recursive alias is checked once. The argument of a generic alias is checked instead of its parameter.
+    is_checked = annotation in enclosing or (isinstance(annotation, TypeVar) and any(map(_is_alias, enclosing)))
+    if is_checked or annotation in _SCALARS or _is_polymorphic(annotation):
         arguments = ()
-    elif isinstance(annotation, TypeAliasType):
-        arguments = (annotation.__value__,)
+    elif _is_alias(annotation):
+        arguments = tuple(_nested_annotations(annotation))
     elif _is_message(annotation):
         check_message(annotation)
         arguments = ()

@@ -15,7 +15,6 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from itertools import takewhile
 from typing import Any, Final
 lazy import json
-lazy from difflib import get_close_matches
 
 import click
 
@@ -25,6 +24,7 @@ lazy from splitbrain.reports.formatting.text import printable
 from ..definition.paths import rebase_command, rebase_name, rebase_path
 from ..definition.project import ISOLATED, SHARED_KEYS, TEST_NEUTRAL_KEYS, project_table
 from .output import echo
+lazy from .hints import closest_key
 
 TEST_COMMANDS: Final = ("run", "campaign")
 """The commands that take all their options from the main table."""
@@ -112,8 +112,8 @@ def _options(command: click.Command) -> dict[str, click.Parameter]:
 def _require_known(keys: Iterable[str], known: Collection[str], where: str, tables: Collection[str] = ()) -> None:
     for key in keys:
         if key not in known:
-            close = get_close_matches(key, [*known, *(each for each in tables if each != key)], 1)
-            hint = f"did you mean {close[0]}?" if close else "the keys are flags without the dashes, such as runs-dir"
+            close = closest_key(key, [*known, *(each for each in tables if each != key)])
+            hint = f"did you mean {close}?" if close else "the keys are flags without the dashes, such as runs-dir"
             raise UsageError(f"{where} has no key {key!r}: {hint}")
 
 

@@ -262,7 +262,7 @@ def shrink_hint(test: Test, directory: Path, *, is_begun: bool = False) -> Line:
 
 def trace_hint(directory: Path) -> Line:
     """Name the command that records the trace of a simulated run that has none."""
-    return Line(f"To record a trace with state and source code: {replay_command(directory)} --trace", "command")
+    return Line(f"To save a rerun with state and source code: {replay_command(directory)} --trace", "command")
 
 
 def explain_hint(record: RunRecord, directory: Path) -> list[Line]:

@@ -78,7 +78,13 @@ def _page(directory: Path) -> Path:
         advice = "follow it with `splitbrain serve`, or continue it with --resume"
         raise RunDirectoryError(f"{directory}: the campaign has not finished: {advice}")
     with wrap_os_errors(page):
-        return _write(Path(mkdtemp(prefix="splitbrain-page-"), page.name), text)
+        return _write(Path(mkdtemp(dir=_page_folder()), page.name), text)
+
+
+@cache
+def _page_folder() -> str:
+    """It outlives the command, because the browser opens the pages later."""
+    return mkdtemp(prefix="splitbrain-pages-")
 
 
 def _link(run: Path) -> str:

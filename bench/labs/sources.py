@@ -18,13 +18,11 @@ from splitbrain.systems.node import ClientNode, Context, Message, Node, Storage
 MAX_SOLUTION_BYTES: Final = 1 << 20
 """The maximum size of all files of a solution, in bytes."""
 TOO_LARGE: Final = f"the Python files exceed {MAX_SOLUTION_BYTES >> 20} MB: remove some"
-VALUE: Final = bool | int | float | str | tuple["Value", ...] | None
-"""`Value` as a type that can be part of a union, as in `Message | Value`."""
 
 STUDENT_API: Final = ModuleType("splitbrain")
 """The package as a solution sees it. It is the same outside the sandbox, so that `import *` gives the same names."""
 vars(STUDENT_API).update(
-    {exported.__name__: exported for exported in (ClientNode, Context, Invocation, Message, Node, Storage)}, Value=VALUE
+    {exported.__name__: exported for exported in (ClientNode, Context, Invocation, Message, Node, Storage)}, Value=Value
 )
 
 

@@ -1,7 +1,8 @@
-"""Hides lazy imports from the tools that read each name that `dir` lists, and would thereby resolve them.
+"""Reads namespaces that have lazy imports, and hides ours from tools that would resolve them.
 
-pytest does so for a plug-in. freezegun does so for all loaded modules, after it has replaced `datetime`: that would
-import the code of every feature with a false clock, and pandas then crashes.
+These are the tools that read each name that `dir` lists. pytest does so for a plug-in. freezegun does so for all
+loaded modules, after it has replaced `datetime`: that would import the code of every feature with a false clock, and
+pandas then crashes.
 
 The pytest plug-in loads this module, so it imports only modules that are already loaded.
 """
@@ -9,6 +10,16 @@ The pytest plug-in loads this module, so it imports only modules that are alread
 import sys
 from functools import partial
 from types import LazyImportType
+
+
+def value_of(namespace: dict[str, object], name: str) -> object:
+    """Return a global variable, or None. A lazy import is resolved now, unless its package cannot be imported."""
+    if isinstance(pending := namespace.get(name), LazyImportType):
+        try:
+            namespace[name] = pending.resolve()
+        except Exception:  # The code that uses the name gets this error again.
+            return None
+    return namespace.get(name)
 
 
 def unresolved(namespace: dict[str, object]) -> list[str]:

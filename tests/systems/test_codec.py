@@ -72,6 +72,43 @@ def test_messages_round_trip(message: Message) -> None:
     assert codec.decode(data) == ("inner", message)
 
 
+type Number = int
+type Pair[T] = tuple[T, T]
+type Nested = int | tuple[Nested, ...]
+
+
+class PlainAliases(Message, frozen=True):
+    number: Number
+    entries: Pair[Entry]
+
+
+class RecursiveAlias(Message, frozen=True):
+    nested: Nested
+
+
+type Handled = PlainAliases
+
+
+class UsesAliases(Node):
+    def on_PlainAliases(self, ctx: OnlyForTypeCheckers, src: str, msg: Handled) -> None: ...  # noqa: F821
+
+    def on_RecursiveAlias(self, ctx: Context, src: str, msg: RecursiveAlias) -> None: ...
+
+
+@pytest.mark.parametrize("message", [PlainAliases(1, (Entry("a"), Entry("b"))), RecursiveAlias((1, (2, (3,))))])
+def test_fields_and_handlers_may_use_type_aliases(message: Message) -> None:
+    codec = Codec([UsesAliases])
+    assert codec.decode(codec.encode(message)) == ("", message)
+
+
+def test_the_argument_of_a_generic_alias_must_be_immutable() -> None:
+    class Lists(Message, frozen=True):
+        pair: Pair[list[int]]
+
+    with pytest.raises(ContractError, match=r"Lists\.pair is a list"):
+        check_message(Lists)
+
+
 class Unions(Message, frozen=True):
     text: str | bytes
     items: Entry | tuple[int, ...] | tuple[str, ...]

@@ -23,6 +23,7 @@ from threading import local
 from typing import Any, Final
 
 from splitbrain.errors import ContractError
+from splitbrain.support.lazy_names import value_of
 from splitbrain.systems.node import Message, Node
 
 from .object_contents import Contents, contents, same
@@ -131,7 +132,7 @@ class SharedState:
     def _follow(self, namespace: dict[str, Any], dotted: tuple[str, ...]) -> None:
         """Resolve a dotted name through the user's modules, and track the first part that is not a module."""
         for part in dotted:
-            value = namespace.get(part)
+            value = value_of(namespace, part)
             if not isinstance(value, types.ModuleType):
                 if (id(namespace), part) not in self._seen:
                     self._seen[id(namespace), part] = namespace

@@ -25,6 +25,7 @@ from functools import lru_cache
 from typing import Any, Final
 
 from splitbrain.errors import ContractError
+from splitbrain.support.lazy_names import value_of
 from splitbrain.systems.node import Node
 
 _CLOCK_ADVICE = "use ctx.now, which is in nanoseconds"
@@ -181,7 +182,7 @@ def _functions(node: type[Node]) -> Iterator[tuple[types.FunctionType, list[obje
 def _references(function: types.FunctionType) -> Iterator[object]:
     """Yield the objects that a function's global names resolve to, following attributes of modules and classes."""
     for first, *attributes in dotted_names(function.__code__):
-        value = function.__globals__.get(first)
+        value = value_of(function.__globals__, first)
         for attribute in attributes:
             yield value
             value = getattr(value, attribute, None) if isinstance(value, (types.ModuleType, type)) else None

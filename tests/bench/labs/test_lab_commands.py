@@ -429,6 +429,12 @@ def test_search_refuses_the_reference_as_check_does(capsys: pytest.CaptureFixtur
     assert "a solution cannot import splitbrain.systems" in capsys.readouterr().err
 
 
+@pytest.mark.slow
+def test_a_lazy_import_cannot_reach_the_reference() -> None:
+    write_solution("ping_pong", Path("mine"), "lazy from splitbrain.systems.ping_pong import system\nsystem")
+    assert "a solution cannot import splitbrain.systems" in score_solution(Path("mine")).reason
+
+
 def test_a_server_that_never_syncs_gets_no_points_for_kills_during_syncs() -> None:
     case = next(each for each in cases_of("exactly_once") if each.name == "kills_during_syncs")
     assert failure_reason(run(case.test("lab_references:exactly_once", 1, "answers-unlogged")))

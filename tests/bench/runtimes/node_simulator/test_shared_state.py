@@ -185,3 +185,36 @@ def test_caches_that_python_adds_to_a_class_are_allowed(use):
 def test_bundled_systems_share_no_state(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(runtime, "_SPLITBRAIN_PACKAGE", "nobody")
     assert passing(name, operations=40)
+
+
+def node_of_module(source: str) -> type[Node]:
+    """A class whose timer runs `act` of a new module, in which no lazy import has been used yet."""
+    namespace = {"__name__": "lazy_user", "Node": Node, "MS": MS}
+    node = "class Doer(Node):\n def start(self, ctx): ctx.set_timer('tick', MS)\n def on_timer_tick(self, ctx): act()"
+    exec(f"{source}\n{node}", namespace)
+    return namespace["Doer"]
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        "lazy import json\ndef act(): json.dumps(1)",
+        "lazy from colorsys import ONE_THIRD\ndef act(): ONE_THIRD",
+        "lazy import not_installed\ndef act(wanted=False): wanted and not_installed",
+    ],
+)
+def test_resolving_a_lazy_import_changes_no_shared_state(source: str) -> None:
+    simulate(node_of_module(source))
+
+
+@pytest.mark.parametrize(
+    ("source", "error"),
+    [
+        ("lazy from copyreg import dispatch_table\ndef act(): dispatch_table[Doer] = repr", "changed by a node"),
+        ("lazy from time import monotonic\ndef act(): monotonic()", "calls time.monotonic"),
+    ],
+)
+def test_a_lazy_import_is_checked_like_any_other(source: str, error: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("copyreg.dispatch_table", {})
+    with pytest.raises(ContractError, match=error):
+        simulate(node_of_module(source))
