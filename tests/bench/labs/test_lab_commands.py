@@ -431,7 +431,7 @@ def test_search_refuses_the_reference_as_check_does(capsys: pytest.CaptureFixtur
 
 @pytest.mark.slow
 def test_a_lazy_import_cannot_reach_the_reference() -> None:
-    write_solution("ping_pong", Path("mine"), "lazy from splitbrain.systems.ping_pong import system\nsystem")
+    write_solution("ping_pong", Path("mine"), "lazy import splitbrain.systems.ping_pong as reference\nreference")
     assert "a solution cannot import splitbrain.systems" in score_solution(Path("mine")).reason
 
 
