@@ -9,6 +9,7 @@ from splitbrain.errors import BenchError, ContractError, OverloadError
 from splitbrain.histories.event import Event
 from splitbrain.histories.journal import Journal, MemoryJournal
 from splitbrain.reports.model.record import Finding
+from splitbrain.support.debugger import is_debugger_exit
 from splitbrain.systems.log_patterns import IGNORE_IN_LOG
 
 from ..checking.runs.live_check import LiveChecker
@@ -124,6 +125,8 @@ def drive(
             raise
         return Ending(f"the run could not continue: {OUT_OF_FILES}")
     except (ContractError, SystemExit) as error:
+        if is_debugger_exit(error):
+            return Ending(INTERRUPTED_BY_USER)
         # A fault can hit the servers' first startup, before the history begins.
         was_hit = any(unit.fault.in_first_start for unit in runner.summary.units)
         may_be_setup = not (was_hit or origin_of(error).is_bug_signal)

@@ -4,6 +4,7 @@ import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from types import FrameType
+lazy from traceback import walk_tb
 
 
 def is_under_debugger() -> bool:
@@ -18,6 +19,8 @@ def is_at_breakpoint(frame: FrameType | None) -> bool:
 
 def is_debugger_exit(error: BaseException) -> bool:
     """Return whether the exception means that the user quit the debugger."""
+    if isinstance(error, SystemExit):  # After `breakpoint()`, pdb calls `sys.exit`.
+        return any(frame.f_globals.get("__name__") == "pdb" for frame, _ in walk_tb(error.__traceback__))
     bdb = sys.modules.get("bdb")
     return bdb is not None and isinstance(error, bdb.BdbQuit)
 
@@ -25,17 +28,17 @@ def is_debugger_exit(error: BaseException) -> bool:
 @contextmanager
 def breakpoints_disabled() -> Iterator[None]:
     """Ignore breakpoints, so that an internal rerun does not stop at them a second time."""
-    hook, trace = sys.breakpointhook, sys.gettrace()
-    is_debugger = getattr(trace, "__module__", "") == "bdb"  # A coverage tool keeps its trace function.
+    bdb, hook = sys.modules.get("bdb"), sys.breakpointhook
+    enabled = [each for each in bdb.Breakpoint.bpbynumber if each and each.enabled] if bdb else []
     sys.breakpointhook = lambda *arguments, **keywords: None
-    if is_debugger:
-        sys.settrace(None)
+    for each in enabled:
+        each.disable()
     try:
         yield
     finally:
         sys.breakpointhook = hook
-        if is_debugger:
-            sys.settrace(trace)
+        for each in enabled:
+            each.enable()
 
 
 def _debugger_functions(frame: FrameType | None) -> list[str]:

@@ -10,13 +10,12 @@ from growing_histories.recording import write_history
 from splitbrain.bench.checking import stages
 from splitbrain.bench.checking.files import check_history, check_result
 from splitbrain.bench.checking.files.check_result import CUT_SHORT_NOTE
-from splitbrain.bench.cli import check_timer
+from splitbrain.bench.cli import check_output, check_timer
 from splitbrain.bench.exit_codes import INVALID, NOT_A_PASS
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability import key_checks
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.history import History
-from splitbrain.reports.html import run_page
 from splitbrain.support.overrun import Overrun
 
 pytestmark = pytest.mark.skipif(not hasattr(signal, "setitimer"), reason="the backstop needs a timer signal")
@@ -83,7 +82,7 @@ def test_a_violation_stands_if_its_explanation_is_cut_short(cli, stale_read, han
 
 @pytest.mark.slow
 def test_a_page_that_is_cut_short_has_the_counterexample(cli, stale_read, hang_in, tmp_path):
-    hang_in(run_page, "render_check")
+    hang_in(check_output, "render_check")
 
     cli("check", stale_read, "--report", tmp_path / "page.html", expect=INVALID)
 

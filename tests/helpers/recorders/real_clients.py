@@ -8,6 +8,7 @@ import json
 import subprocess
 import threading
 import time
+import urllib.error
 import urllib.request
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -134,8 +135,12 @@ def with_urllib(url: str) -> Client:
 
     def ask(key: str, value: str | None = None) -> str:
         body, method = (None, "GET") if value is None else (value.encode(), "PUT")
-        with opener.open(urllib.request.Request(f"{url}/data/{key}", body, method=method)) as answer:
-            return str(answer.read().decode())
+        try:
+            with opener.open(urllib.request.Request(f"{url}/data/{key}", body, method=method)) as answer:
+                return str(answer.read().decode())
+        except urllib.error.HTTPError as error:
+            error.close()  # It is a response too.
+            raise
 
     return Client(ask, ask)
 

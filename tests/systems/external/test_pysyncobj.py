@@ -35,6 +35,7 @@ class Cluster:
 
 
 @pytest.mark.slow
+@pytest.mark.forks
 def test_a_server_that_has_compacted_its_log_still_has_everything_when_it_starts_again(tmp_path: Path) -> None:
     journal = str(tmp_path / "journal")
     first = Cluster(journal)
