@@ -363,6 +363,16 @@ async def blocked(port: int, directory: Path) -> Any:
 
 
 @program
+async def task_factory_without_keywords(port: int, directory: Path) -> Any:
+    loop = asyncio.get_running_loop()
+    loop.set_task_factory(lambda loop, coroutine: asyncio.Task(coroutine, loop=loop))
+    try:
+        return await loop.create_task(asyncio.sleep(0, "done"))
+    finally:
+        loop.set_task_factory(None)
+
+
+@program
 async def names_looked_up(port: int, directory: Path) -> Any:
     loop = asyncio.get_running_loop()
     found = await loop.getaddrinfo("localhost", port, family=socket.AF_INET, type=socket.SOCK_STREAM)

@@ -73,7 +73,11 @@ def _new_task(machine: Machine, loop: Any, coro: Any, *, name: Any = None, **opt
     if machine.dead:
         coro.close()
         raise PowerCut
-    task = REAL_CREATE_TASK(loop, coro, name=name or f"Task-{next(machine.task_numbers)}", **options)
+    if name or loop.get_task_factory() in (None, asyncio.eager_task_factory):
+        task = REAL_CREATE_TASK(loop, coro, name=name or f"Task-{next(machine.task_numbers)}", **options)
+    else:  # The program's own factory need not accept a name.
+        task = REAL_CREATE_TASK(loop, coro, **options)
+        task.set_name(f"Task-{next(machine.task_numbers)}")
     machine.first_task = machine.first_task or weakref.ref(task)
     return task
 

@@ -75,14 +75,15 @@ def test_printed_commands_ignore_defaults_added_later():
 
 
 @pytest.mark.long
-def test_exact_replay_is_not_promised_after_a_file_changes():
+def test_a_changed_file_affects_replay_but_not_explain():
     run_shell(RUN)
-    assert "Reproduce:" in run_shell("splitbrain explain")
+    explanation = run_shell("splitbrain explain")
+    assert "Reproduce:" in explanation
     change("store.py")
-    assert "perhaps not exactly, because store.py has changed" in run_shell("splitbrain explain")
+    assert run_shell("splitbrain explain") == explanation
     assert "store.py has changed" in run_shell("splitbrain replay --exact", BAD_INPUT)
     Path("store.py").unlink()
-    assert "store.py is missing" in run_shell("splitbrain explain")
+    assert run_shell("splitbrain explain") == explanation
 
 
 @pytest.mark.sample
