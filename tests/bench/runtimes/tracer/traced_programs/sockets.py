@@ -243,8 +243,12 @@ def fast_open() -> None:
 
 def wait_for_all() -> None:
     for client, server in (pair(), socket.socketpair()):
-        later(*(partial(client.sendall, data) for data in (b"a", b"b", b"c", bytes(300_000), b"d")), client.close)
-        print(server.recv(2, socket.MSG_WAITALL | socket.MSG_PEEK), server.recvmsg(3, 100, socket.MSG_WAITALL)[0])
+        client.sendall(b"a")
+        peek = partial(server.recv, 2, socket.MSG_WAITALL | socket.MSG_PEEK)
+        # On a Unix socket a peek takes what has arrived, so it must not race with the sender. TCP waits for both bytes.
+        peeked = peek() if server.family == socket.AF_UNIX else None
+        later(*(partial(client.sendall, data) for data in (b"b", b"c", bytes(300_000), b"d")), client.close)
+        print(peeked or peek(), server.recvmsg(3, 100, socket.MSG_WAITALL)[0])
         print(len(server.recv(299_999, socket.MSG_WAITALL)), server.recv(9, socket.MSG_WAITALL))
 
 
