@@ -55,6 +55,8 @@ def describe_wrong_endpoint(address: str, port: int, found: Iterable[str]) -> st
 
 
 _IP_ENDPOINT: Final = re.compile(r"\[?([\d.]+|[\da-f:.]+)\]?:\d+$")
+_UNIX_ROW: Final = re.compile(r"^\w+: \w+ \w+ (\w+) \w+ \w+ +(\d+) ?(.*)", re.MULTILINE)
+"""The flags, inode and name of a socket. Not every line is a row, because any process may put line breaks in a name."""
 
 
 def _ip_sockets(pid: int, protocol: str, state: str) -> Iterator[str]:
@@ -72,11 +74,10 @@ def _listening_sockets(pid: int) -> Iterator[str]:
     yield from _ip_sockets(pid, "tcp", TCP_LISTEN_STATE)
     with suppress(OSError):
         own = set(_open_files(pid))
-        for line in Path(f"/proc/{pid}/net/unix").read_text(encoding="utf-8", errors="replace").splitlines()[1:]:
-            fields = line.split(maxsplit=7)
-            flags, inode = fields[3], fields[6]
+        table = Path(f"/proc/{pid}/net/unix").read_text(encoding="utf-8", errors="replace")
+        for flags, inode, name in _UNIX_ROW.findall(table):
             if flags == UNIX_LISTEN_FLAGS and f"socket:[{inode}]" in own:
-                path = fields[7] if len(fields) > 7 else "a local socket without a name"
+                path = name or "a local socket without a name"
                 yield f"./{path}" if _IP_ENDPOINT.match(path) else path  # so that it is not mistaken for a TCP port
 
 

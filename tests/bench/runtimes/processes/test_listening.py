@@ -36,3 +36,11 @@ def test_a_server_listening_on_another_address_is_unreachable() -> None:
 )
 def test_a_wrong_listening_address_is_described(found: list[str], said: str) -> None:
     assert describe_wrong_endpoint("198.18.0.1", 8001, found) == said
+
+
+def test_a_line_break_in_another_socket_s_name_is_harmless():
+    with socket.socket(socket.AF_UNIX) as other, socket.socket(socket.AF_UNIX) as server:
+        other.bind(f"\0{os.getpid()}\nsecond line\x1cthird")
+        server.bind(f"\0server {os.getpid()}")
+        server.listen()
+        assert f"@server {os.getpid()}" in listening_endpoints([os.getpid()])
