@@ -38,6 +38,7 @@ def test_a_wrong_listening_address_is_described(found: list[str], said: str) -> 
     assert describe_wrong_endpoint("198.18.0.1", 8001, found) == said
 
 
+@pytest.mark.skipif(sys.platform != "linux", reason="reads the kernel's tables")
 def test_a_line_break_in_another_socket_s_name_is_harmless():
     with socket.socket(socket.AF_UNIX) as other, socket.socket(socket.AF_UNIX) as server:
         other.bind(f"\0{os.getpid()}\nsecond line\x1cthird")
