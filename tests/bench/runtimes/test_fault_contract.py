@@ -95,7 +95,8 @@ CASES = {
         f"maelstrom --mode simulated --workload broadcast --servers 3 -o settle=0s --bin {shlex.quote(NODE)}",
         EVERYWHERE | OF_MESSAGES | {*CLOCKS, "disk.loss", "disk.reorder", "disk.torn", "idle"},
     ),
-    "running": Case("running", "cluster.toml", {"kill", "pause"}, lasts=2 * SECOND),
+    # Faults are half of `lasts` apart. Within `RECOVERED_AFTER_NS`, the kill's silence would count as the pause's.
+    "running": Case("running", "cluster.toml", {"kill", "pause"}, lasts=4 * SECOND),
 }
 
 STORE = """
