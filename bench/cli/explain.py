@@ -48,9 +48,7 @@ from .common_options import runs_dir
 from .help import Command
 from .json_output import Output, json_option, run_document
 from .option_types import duration_option
-from .recorded_runs import (
-    architecture_problem,
-)
+from .recorded_runs import architecture_problem
 from .run_argument import choose_run
 from .run_output import advice_lines, brief, explain_hint, trace_hint
 from .terminal import display_path, show, table_width

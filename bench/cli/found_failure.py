@@ -34,11 +34,7 @@ from ..verdict_guard import VerdictGuard
 from .debug_hint import debug_hint
 from .explain import is_shrunk, results_in, show_explanation
 from .json_output import Output
-from .recorded_runs import (
-    load_stored_test,
-    rerun_saved,
-    with_current_command,
-)
+from .recorded_runs import load_stored_test, rerun_saved, with_current_command
 from .run_output import shrink_hint, shrink_with_notes
 from .simulator_hint import simulator_hint
 from .stale_read_hint import stale_read_hint
@@ -89,7 +85,7 @@ def _shrink(
         try:
             rerun = rerun_saved(test, path, time_budget, progress)
         except OutOfTime:
-            # Record that this time is too short, so that the next `explain` does not spend it again.
+            # Record that this time is too short, so that a later search does not spend it again.
             replace(read_checkpoint(path), seconds=seconds).save(path)
             return [shrink_hint(test, path)], False
         except SplitbrainError as error:

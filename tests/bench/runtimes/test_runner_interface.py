@@ -1,4 +1,4 @@
-"""What the runner relies on, in every mode, over networks of several kinds."""
+"""Each runtime follows the interface that the runner uses, in every mode and on several networks."""
 
 from collections.abc import Iterator
 
