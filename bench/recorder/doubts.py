@@ -15,7 +15,7 @@ from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
 from .arguments import history_key
-from .call_log import Call
+from .call_log import Call, Return
 from .snapshots import Snapshot
 from .translation import RETURNING_VALUES, Translation
 
@@ -70,36 +70,21 @@ def guessed_amount(translation: Translation, culprit: Operation) -> str:
     return ""
 
 
-def unchecked_results(translation: Translation, history: History) -> Iterator[str]:
-    """Yield a warning for each method whose results were left out, although they may reveal the state."""
-    written = {(operation.key, operation.input) for operation in history if operation.f == "write"}
-    counts = Counter[tuple[str, str]]()
-    for call, operation in zip(translation.arguments, history, strict=True):
-        end = translation.returns.get(call)
-        if end is None or end.result is None or operation.outcome == "fail" or operation.output is not None:
-            continue
-        f, value = translation.names[call.name], end.result.value
-        is_informative = value not in (None, operation.input) and not isinstance(value, bool)
-        may_be_exchange = f == "write" and (operation.key, value) in written
-        if operation.outcome == "info" and f in RETURNING_VALUES:
-            counts[call.name, "they may be stored or missing values: use a placeholder that is never stored"] += 1
-        elif operation.outcome == "info":
-            counts[call.name, "if False means that it had no effect, pass failed=False"] += 1
-        elif is_informative and f in ("add", "remove"):
-            counts[call.name, "return whether the set changed, or None"] += 1
-        elif is_informative and may_be_exchange and call.name not in translation.specification.names:
-            counts[call.name, f"pass f={{{call.name!r}: 'exchange'}} for previous values, or else 'write'"] += 1
-    for (method, advice), count in counts.items():
-        yield f"results of {method}() were not checked ({count:,} in all): {advice}"
-
-
-def unclear_deletes(translation: Translation) -> Iterator[str]:
-    """Yield the deletes whose results may be acknowledgements, such as a constant True, or removed values."""
-    for method, f in translation.names.items():
-        if f == "delete" and method not in translation.specification.names and translation.returns_booleans(method):
-            has_both_booleans = [*map(type, translation.results[method])] == [bool, bool]
-            if not has_both_booleans:
-                yield method
+def unexpected_exceptions(translation: Translation) -> Iterator[tuple[str, str]]:
+    """Yield a summary and a traceback for each exception without a meaning. A race often shows only as one."""
+    groups = defaultdict[type[BaseException], list[Return]](list)
+    for end in translation.log:
+        if isinstance(end, Return) and end.error and translation.meaning_of(end.call, end.error)[0] is None:
+            groups[end.error].append(end)
+    total = sum(isinstance(event, Call) for event in translation.log)
+    for error, (first, *others) in groups.items():
+        name = error.__name__
+        may_miss = f"missing={name} (no value), " if translation.can_miss(first.call) else ""
+        summary = (
+            f"{first.call.name}() raised {name} ({len(others) + 1:,} of {total:,} calls): fix the object, or pass "
+            f"{may_miss}failed={name} (no effect) or unknown={name} (possible effect) to Recorder"
+        )
+        yield summary, first.traceback
 
 
 def similar_keys(translation: Translation) -> str:

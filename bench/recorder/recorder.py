@@ -60,9 +60,10 @@ class Recorder:
         f: The model's operation for each unusual method name, as in `{"save": "write"}`. None ignores a method.
         missing: The exceptions or results that mean a missing key or an empty queue, such as `KeyError` or `-1`.
         failed: The exceptions or results that mean that an update had no effect, such as `queue.Full` or `False`.
-        unknown: The exceptions after which a call may or may not have taken effect, such as `TimeoutError`.
+        unknown: The exceptions or results after which an update may still take effect, such as `TimeoutError`.
         initial: The initial value, a list of elements, or a dictionary with one of those per key. None means empty.
         evicts: Whether keys may disappear at any time, as in a cache with a size limit.
+        as_text: Whether the object may return a stored number as text, as Redis does with `decode_responses`.
         shake: Whether to pause threads briefly at random points inside and between their calls, so that races occur.
     """
 
@@ -77,6 +78,7 @@ class Recorder:
         unknown: object = (),
         initial: object = ...,
         evicts: bool | None = None,
+        as_text: bool | None = None,
         shake: bool = True,
     ) -> None:
         self.__target: Any = target
@@ -85,7 +87,7 @@ class Recorder:
         self.__log = CallLog(target, Shaker(shake), cache(partial(may_return_guard, target, names, keyed)))
         contents = _initial_contents(initial, keyed, self.__log.snapshots.take)
         self.__specification = Specification(
-            keyed, names, _as_tuple(missing), _as_tuple(failed), _as_tuple(unknown), contents, evicts
+            keyed, names, _as_tuple(missing), _as_tuple(failed), _as_tuple(unknown), contents, evicts, as_text
         )
         # Guessing which `verify` is meant could skip the check. These attributes hide the recorder's own methods.
         for name in ("verify", "record"):

@@ -3,8 +3,8 @@
 import asyncio
 import queue
 from collections.abc import Mapping, Set
-from dataclasses import dataclass
-from typing import Final
+from dataclasses import dataclass, replace
+from typing import Any, Final, Literal
 
 from splitbrain.checkers.checker import Checker
 from splitbrain.checkers.models import Model
@@ -26,8 +26,10 @@ STANDARD_QUEUES: Final[Mapping[type, str]] = {
     **dict.fromkeys((queue.PriorityQueue, asyncio.PriorityQueue), "priority-queue"),
 }
 
-_UNCHECKED: Final = words("len contains keys values items qsize empty full task_done join locked ping close aclose")
-"""Methods that change no data. They are left out, unless the model has them."""
+HELPERS: Final = words("len size qsize empty is_empty full locked contains keys values items")
+"""Methods that describe an object's contents. Unless the model has them, they are checked separately."""
+
+_WITHOUT_DATA: Final = words("task_done join ping close aclose")
 _UNSUPPORTED_MODELS: Final = words("bank versioned versioned-register multi-register transactions watch")
 _INSERTS: Final = words("put append add insert push enqueue")
 _REMOVALS: Final = words("get take pop popleft dequeue")
@@ -50,7 +52,11 @@ _ALIASES: Final = {
 
 @dataclass(frozen=True)
 class Specification:
-    """The arguments of `Recorder` and the model. `initial` has (key, value) pairs, where None means every key."""
+    """The arguments of `Recorder` and the model. `initial` has (key, value) pairs, where None means every key.
+
+    `placeholder` is the meaning of a result that was stored but also stands for a missing value, as the 0 of
+    `get(key, 0)` may. By default, the outcome of such a call is unknown.
+    """
 
     keyed: bool
     names: Mapping[str, str]
@@ -59,18 +65,20 @@ class Specification:
     unknown: tuple[object, ...]
     initial: tuple[tuple[Snapshot | None, Snapshot], ...] | None
     evicts: bool | None
+    as_text: bool | None
     model: Model | Checker | None = None
+    placeholder: Literal["missing", "stored"] | None = None
 
     def __post_init__(self) -> None:
-        if not all(isinstance(each, type) and issubclass(each, BaseException) for each in self.unknown):
-            raise UsageError("unknown= takes exception classes, as in Recorder(client, unknown=TimeoutError)")
+        if any(isinstance(each, BaseException) for each in (*self.missing, *self.failed, *self.unknown)):
+            raise UsageError("pass an exception's class instead of an instance, as in unknown=TimeoutError")
         if not self.own_model and self.model_kind in _UNSUPPORTED_MODELS:
             raise UsageError(f"Recorder does not support the model {self.model_kind}: verify with your own Model")
-        has_results = not all(isinstance(each, type) for each in (*self.missing, *self.failed))
+        has_results = not all(isinstance(each, type) for each in (*self.missing, *self.failed, *self.unknown))
         if self.own_model and (self.initial or self.evicts or has_results):
             raise UsageError(
                 "your own model defines the initial state and the legal results: omit initial= and evicts=, and list "
-                "only exceptions in missing= and failed="
+                "only exceptions in missing=, failed= and unknown="
             )
 
     @property
@@ -93,6 +101,16 @@ class Specification:
         """The number of callers that may hold the lock at once."""
         return int(self.model_options[0]) if self.model_kind == "semaphore" and self.model_options else 1
 
+    def extended(self, **changes: Any) -> Specification:
+        """Return a copy with further declarations. Names, results and exceptions are added to the existing ones."""
+        return replace(
+            self,
+            names={**self.names, **changes.pop("names", {})},
+            failed=(*self.failed, *changes.pop("failed", ())),
+            unknown=(*self.unknown, *changes.pop("unknown", ())),
+            **changes,
+        )
+
     def operations(self, methods: Set[str]) -> dict[str, str]:
         """Map each checked method to its operation. Raises UsageError for a method that may change data unnoticed."""
         names = {method: self.names.get(method, method) for method in sorted(methods)}
@@ -104,7 +122,7 @@ class Specification:
             candidates = (name, standard) if self.own_model else (aliases.get(standard, standard),)
             if known := [candidate for candidate in candidates if candidate in supported]:
                 operations[method] = known[0]
-            elif method in self.names or method not in _UNCHECKED:
+            elif method in self.names or method not in HELPERS | _WITHOUT_DATA:
                 subject = f"the model {self.own_model.name} has no" if self.own_model else "unknown"
                 raise UsageError(
                     f"{subject} operation {name}: pass f={{{method!r}: NAME}} to Recorder, where NAME is None if the "

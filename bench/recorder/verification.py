@@ -1,13 +1,15 @@
 """Checks a recorder's calls, and composes the message of a failed test."""
 
 from collections import Counter, deque
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence, Set
 from dataclasses import replace
+from itertools import chain, combinations, islice, product, starmap
 from pathlib import Path
-from typing import Any, Final
+from typing import Any
+
+from msgspec import Struct
 
 from splitbrain.checkers.checker import Budget
-from splitbrain.checkers.models import by_name
 from splitbrain.checkers.models.initial_values import SINGLE_VALUE_MODELS
 from splitbrain.checkers.models.values import same
 from splitbrain.checkers.verdict import caveats_in
@@ -21,18 +23,22 @@ from ..checking.files.check_history import CheckOptions, CheckResult
 from ..checking.files.unchecked_responses import accepts_anything
 from . import doubts, locks
 from .attributes import has_attribute
-from .exceptions import undeclared_exceptions
+from .contents import Contents, contents_of
+from .guesses import Guess, about_unchecked_results, guesses_in
 from .plain_data import strictly_same
-from .presence import UNCHECKED_DELETE, PresenceTranslation, needs_presence_check
 from .saving import save_failure
 from .translation import Translation
+from .unchecked_results import name_that_ignores, unchecked_methods
 
-_CACHE_LIMITS: Final = ("maxsize", "max_size", "capacity", "size_limit", "ttl")
-_SIMILAR_MODELS: Final = {
-    "stack": ("queue", "priority-queue", "priority-queue:max"),
-    "rmw-register": ("rmw-register:0",),
-}
-"""For an inferred model, the others that have the same methods."""
+
+class _Checked(Struct, frozen=True):
+    """The result of checking a translation. If its `contents` are the problem, they are the subject of `result`."""
+
+    history: History
+    result: CheckResult
+    contents: Contents | None = None
+    helpers: Set[str] = frozenset()
+    """The methods whose results were checked as contents."""
 
 
 class Verification:
@@ -44,169 +50,172 @@ class Verification:
         self._specification = translation.specification
         self._model_option = model_option
         self._budget = budget
-        self.history = translation.history()
-        self._undeclared = undeclared_exceptions(translation, self.history)
-        self._leaks = [*locks.leaked_locks(translation, self.history)][:1]
-        self._checked = self._check(self.history)
-        self._checked_history = self.history
-
-        # With a default value, as in a `defaultdict` or `register:0`, a read does not show whether its key exists.
-        has_default = has_attribute(target, "__missing__") or ":" in model_option
-        if self._checked.grade != "invalid" and not has_default and needs_presence_check(translation):
-            self._check_presence()
+        checked = self._check(translation)
+        self.history, self._result = checked.history, checked.result
+        self._contents, self._helpers = checked.contents, checked.helpers
 
     def failure(self, runs: Path, stuck_report: Sequence[str]) -> list[str]:
         """Return the lines of the failure message, or none for a pass. The history of a failed check is saved.
 
         `stuck_report` has a summary of the calls that never returned and then their stacks, or is empty.
         """
-        unexpected = [each for each in self._undeclared if not each.is_tolerated]
-        problems = [*stuck_report[:1], *self._leaks, *(each.summary for each in unexpected)]
+        exceptions = dict(doubts.unexpected_exceptions(self._translation))
+        problems = [*stuck_report[:1], *islice(locks.leaked_locks(self._translation, self.history), 1), *exceptions]
         if not self._translation.events and not problems:
             return ["INCONCLUSIVE  no operations were recorded: call the recorder's methods instead of the object's"]
-        checked, history = self._checked, self._checked_history
-        is_violation = checked.grade == "invalid"
-        doubt = self._question() if is_violation else next(iter(problems), "") or self._untested_reason()
-        if checked.grade == "valid" and not doubt:
+        result = self._result
+        is_violation = result.grade == "invalid"
+        if is_violation:
+            doubt = self._doubt_about_violation()
+        else:
+            doubt = next(iter(problems), "") or self._untested_reason() or self._doubt_about_pass()
+        if result.grade == "valid" and not doubt:
             return []
 
-        verdict = merged_verdict(checked)
-        lines = [f"INCONCLUSIVE  {doubt}" if doubt else f"{verdict_label(checked.grade)}  {verdict.reason}"]
-        notes = [*history.warnings, *stuck_report[:1], *self._leaks, *(each.summary for each in self._undeclared)]
+        verdict = merged_verdict(result)
+        history, values = (self._contents.history, self.history) if self._contents else (self.history, None)
+        lines = [f"INCONCLUSIVE  {doubt}" if doubt else f"{verdict_label(result.grade)}  {verdict.reason}"]
+        notes = [*history.warnings, *problems]
         if is_violation and doubt:
             lines.append("Otherwise, this is a violation:")
-        elif is_violation and not self._specification.own_model and self._eviction_explains():
+        elif is_violation and self._specification.evicts is None and self._is_valid_with({"evicts": True}):
             notes.append("if the object may evict or expire keys, pass evicts=True to Recorder")
-        values = None if history is self.history else self.history
         return [
             *lines,
             *(verdict.explain().splitlines() if is_violation or not problems else ()),
             *stuck_report[1:],
-            *(f"Traceback (most recent call last):\n{each.traceback.rstrip()}" for each in unexpected),
+            *(f"Traceback (most recent call last):\n{traceback.rstrip()}" for traceback in exceptions.values()),
             *(f"note: {note}" for note in notes if note != doubt),
-            *save_failure(history, checked, self._model_option, runs, doubt, values),
+            *save_failure(history, result, "" if self._contents else self._model_option, runs, doubt, values),
         ]
 
     def warnings(self) -> Iterator[str]:
         """Yield the weaknesses of a pass."""
         if not doubts.has_conflicting_overlap(self._translation, self.history):
             yield "no operations overlapped with an update of their key: make more concurrent calls, on fewer keys"
-        yield from (each.summary for each in self._undeclared)
-        yield from self._checked.notes
-        yield from caveats_in(self._checked.verdicts)
-        if not self._specification.own_model:
-            yield from doubts.unchecked_results(self._translation, self.history)
+        yield from self._result.notes
+        yield from caveats_in(self._result.verdicts)
 
-    def _check(self, history: History) -> CheckResult:
+    def _check(self, translation: Translation) -> _Checked:
+        """Check the calls against the model, and then the results that describe the object's contents."""
+        history = translation.history()
+        result = self._check_model(translation, history)
+        if result.grade == "invalid":
+            return _Checked(history, result)
+
+        # With a default value, as in a `defaultdict` or `register:0`, a read does not show whether its key exists.
+        is_initialized = any(key is None for key, _ in translation.specification.initial or ())
+        has_default = has_attribute(self._target, "__missing__") or ":" in self._model_option or is_initialized
+        helpers = set[str]()
+        for contents in contents_of(translation, self._target, has_default=has_default):
+            of_contents = check_until_counterexample(contents.history, CheckOptions(contents.model), self._budget)
+            if not all(of_contents.verdicts):
+                return _Checked(history, of_contents, contents)
+            helpers |= contents.methods
+        return _Checked(history, result, helpers=helpers)
+
+    def _check_model(self, translation: Translation, history: History) -> CheckResult:
         """Raises UsageError if the calls do not fit the model."""
-        model, own_model = self._specification.model, self._specification.own_model
+        specification = translation.specification
+        own_model = specification.own_model
         try:
-            checked = check_until_counterexample(history, CheckOptions(model), self._budget)
+            result = check_until_counterexample(history, CheckOptions(specification.model), self._budget)
         except UnsupportedOperationError as error:
-            call = [*self._translation.arguments][error.operation]
+            call = [*translation.arguments][error.operation]
             raise UsageError(
-                f"the model {self._specification.model_kind} does not support {call.name}(): name another model, or "
+                f"the model {specification.model_kind} does not support {call.name}(): name another model, or "
                 "let verify() infer one"
             ) from None
         except OperationError as error:
             raise UsageError(f"{error}: use record() to convert it, or verify with your own model") from None
-        if checked.grade == "invalid" and own_model and own_model.agrees is same:
+        if result.grade == "invalid" and own_model and own_model.agrees is same:
             # This check raises an error if the model returns objects that no result can match.
             check_until_counterexample(history, CheckOptions(replace(own_model, agrees=strictly_same)), self._budget)
-        return checked
+        return result
 
-    def _check_presence(self) -> None:
-        """Check the set of a store's keys. If that fails, it becomes the subject of the report."""
-        specification = replace(self._specification, model=None)
-        translation = PresenceTranslation(self._translation.log, specification, self._translation.snapshots)
-        history = translation.history()
-        checked = check_until_counterexample(history, CheckOptions(), self._budget)
-        if not all(checked.verdicts):
-            self._translation, self._specification, self._model_option = translation, specification, ""
-            self._checked, self._checked_history = checked, history
+    def _is_valid_with(self, *alternatives: Mapping[str, Any]) -> bool:
+        """Return whether the calls have no violation under the specification with all these changes."""
+        specification = self._specification
+        try:
+            for changes in alternatives:
+                specification = specification.extended(**changes)
+            checked = self._check(Translation(self._translation.log, specification, self._translation.snapshots))
+        except UsageError, HistoryError:  # The calls do not fit that specification.
+            return False
+        return all(checked.result.verdicts)
 
     def _untested_reason(self) -> str:
         counts = Counter(end.error for end in self._translation.returns.values() if end.error)
         errors = "".join(f"; {count:,} raised {error.__name__}" for error, count in counts.most_common(3))
         if not any(operation.outcome == "ok" for operation in self.history):
             return f"no operation succeeded{errors}"
-        if self._checked.has_only_writes and self._specification.evicts and "read" in self._translation.names.values():
+        if self._result.has_only_writes and self._specification.evicts and "read" in self._translation.names.values():
             return f"no read found a value, and evicts=True allows any miss: use fewer keys or a larger cache{errors}"
-        if self._checked.grade != "valid":
+        if self._result.grade != "valid":
             return ""
-        if accepts_anything(self._checked.choice):
+        if accepts_anything(self._result.choice):
             return f"the model allows any result for the calls that succeeded{errors}"
         reason = "" if self._specification.own_model else doubts.unobserved_updates(self.history)
         return reason and reason + errors
 
-    def _question(self) -> str:
-        """Return advice if the violation depends on a guess, and "" if it is certain."""
-        history = self._checked_history
-        culprits = [history.operations[each.culprit] for each in merged_verdict(self._checked).evidence]
-        if culprits:
-            guesses = [*map(self._guess_about, culprits)]
-            guess = guesses[0] if all(guesses) else ""
-        else:  # Without a counterexample, any key may be the cause.
-            guess = next(filter(None, map(self._guess_about, {each.key: each for each in history}.values())), "")
-        return guess if guess or self._specification.own_model else self._unstated_fact()
+    def _doubt_about_pass(self) -> str:
+        """Return advice if the pass depends on a guess or on results that were not checked, and "" otherwise."""
+        if self._result.grade != "valid":
+            return ""
+        unchecked = unchecked_methods(self._translation)
+        of_results = (about_unchecked_results(self._translation, each) for each in sorted(unchecked - self._helpers))
+        for guess in chain(self._guesses(), of_results):
+            if guess.disputes == "valid" and not any(map(self._is_valid_with, guess.others)):
+                return guess.question
+        return ""
 
-    def _guess_about(self, culprit: Operation) -> str:
-        translation, history = self._translation, self._checked_history
+    def _doubt_about_violation(self) -> str:
+        """Return advice if a correct object could have caused the violation, and the user has not ruled that out."""
+        if not self._contents and (doubt := self._doubt_about_culprits()):
+            return doubt
+        excuses = [guess for guess in self._guesses() if guess.disputes == "invalid"]
+        for count in range(1, len(excuses) + 1):  # Several guesses may be wrong at once.
+            for wrong in combinations(excuses, count):
+                if any(starmap(self._is_valid_with, product(*(guess.others for guess in wrong)))):
+                    return wrong[0].question
+        if self._contents and self._contents.model:
+            methods = sorted(self._contents.methods)
+            ignored = {method: name_that_ignores(self._translation, method) for method in methods}
+            return (
+                f"the results of {' and '.join(f'{method}()' for method in methods)} fit no order of the calls: fix "
+                f"the object, or pass f={ignored} to Recorder if they need not be exact"
+            )
+        return "" if self._specification.own_model else self._unstated_fact()
+
+    def _guesses(self) -> Iterator[Guess]:
+        model = self._result.choice.model
+        inferred = model.name.partition(" ")[0] if model and self._specification.model is None else ""
+        return guesses_in(self._translation, self._target, inferred)
+
+    def _doubt_about_culprits(self) -> str:
+        culprits = [self.history.operations[each.culprit] for each in merged_verdict(self._result).evidence]
+        if not culprits:  # Without a counterexample, any key may be the cause.
+            return next(filter(None, map(self._doubt_about, {each.key: each for each in self.history}.values())), "")
+        found = [*map(self._doubt_about, culprits)]
+        return found[0] if all(found) else ""
+
+    def _doubt_about(self, culprit: Operation) -> str:
         return (
-            doubts.guessed_amount(translation, culprit)
-            or locks.hidden_releases(translation, history, culprit)
-            or locks.uncertain_holder(translation, history, culprit)
+            doubts.guessed_amount(self._translation, culprit)
+            or locks.hidden_releases(self._translation, self.history, culprit)
+            or locks.uncertain_holder(self._translation, self.history, culprit)
         )
 
     def _unstated_fact(self) -> str:
-        """Return advice if a correct object could have caused the violation, and the user has not ruled that out."""
-        specification, names = self._specification, self._translation.names
-        if any(has_attribute(self._target, limit) for limit in _CACHE_LIMITS) and self._eviction_explains():
-            return "the missing keys may have been evicted: pass evicts=True or evicts=False to Recorder"
+        """Look for an explanation that no other specification can test."""
         if isinstance(self._target, deque) and self._target.maxlen is not None:
             return "a deque with maxlen discards elements: omit maxlen, or verify with your own model"
-
-        if (shared := locks.handover_model(self._translation)) and self._is_valid_with(model=shared):
-            return f"a caller released a lock that it did not hold: if that is allowed, call verify({shared.name!r})"
-
-        increments = {name: "fetch-add" for name, f in names.items() if f in ("inc", "add")}
-        if increments.keys() - specification.names.keys() and self._is_valid_with(
-            names={**specification.names, **increments}, model=None
-        ):
-            return f"updates may return the previous value: pass f={increments} to Recorder, and name no model"
-
-        for method in doubts.unclear_deletes(self._translation):
-            if self._is_valid_with(names={**specification.names, method: UNCHECKED_DELETE}):
-                return (
-                    f"the result of {method}() may not mean that the key existed: pass f={{{method!r}: 'delete'}} to "
-                    f"Recorder if it does, or f={{{method!r}: {UNCHECKED_DELETE!r}}} to ignore it"
-                )
-
-        model = self._checked.choice.model
-        inferred = model.name.partition(" ")[0] if model and specification.model is None else ""
-        for name in _SIMILAR_MODELS.get(inferred, ()):
-            if self._is_valid_with(model=by_name(name)):
-                return f"the verdict depends on the model: call verify({name!r}) or verify({inferred!r})"
-
+        specification, model = self._specification, self._result.choice.model
+        history = self._contents.history if self._contents else self.history
         has_initial_value = specification.model_kind in (*SINGLE_VALUE_MODELS, "counter") and ":" in self._model_option
         may_hold_data = specification.initial is None and not has_initial_value
         return (
             doubts.similar_keys(self._translation)
-            or (doubts.initial_contents(self._checked_history, model.name) if model and may_hold_data else "")
-            or ("" if has_initial_value else doubts.converted_values(self._checked_history))
+            or (doubts.initial_contents(history, model.name) if model and may_hold_data else "")
+            or ("" if has_initial_value else doubts.converted_values(history))
         )
-
-    def _eviction_explains(self) -> bool:
-        return self._specification.evicts is None and self._is_valid_with(evicts=True)
-
-    def _is_valid_with(self, **changes: Any) -> bool:
-        """Return whether the violation disappears under a different specification."""
-        specification = replace(self._specification, **changes)
-        try:
-            history = type(self._translation)(
-                self._translation.log, specification, self._translation.snapshots
-            ).history()
-            checked = check_until_counterexample(history, CheckOptions(specification.model), self._budget)
-        except UsageError, HistoryError:  # The calls do not fit that specification.
-            return False
-        return all(checked.verdicts)

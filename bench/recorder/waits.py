@@ -6,7 +6,7 @@ A waiting call has had no effect yet. So a consumer is stuck if the completed ca
 import asyncio
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence, Set
-from threading import Event, Thread
+from threading import Event
 from typing import Final
 
 from msgspec.structs import replace
@@ -20,7 +20,7 @@ from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
 from .arguments import history_key
-from .attributes import optional_attribute
+from .attributes import capacity_of
 from .call_log import Call, CallLog, Return
 from .specification import declares_error
 from .translation import Translation
@@ -31,9 +31,7 @@ GRACE_SECONDS: Final = 1.0
 _INSERTS: Final = words("enqueue push")
 _REMOVALS: Final = words("dequeue pop")
 _MAY_WAIT: Final = _INSERTS | _REMOVALS | words("peek acquire join")
-_CAPACITIES: Final = ("maxsize", "max_size", "capacity", "_maxsize", "_max_size", "_capacity")
 _MAX_STACKS: Final = 8
-_PROPERTY_SECONDS: Final = 1.0
 
 
 def settle(
@@ -147,7 +145,7 @@ def _queue_waits(
             fewest[key] -= count
             most[key] -= count
 
-    capacity = _capacity(target) if any(operation.f in _INSERTS for operation in waiting.values()) else 0
+    capacity = capacity_of(target) if any(operation.f in _INSERTS for operation in waiting.values()) else 0
     for call, operation in waiting.items():
         initial = _initial_size(translation, operation.key)
         if operation.f in _INSERTS:
@@ -156,19 +154,6 @@ def _queue_waits(
             is_blocked = operation.f in {*_REMOVALS, "peek"} and initial + fewest[operation.key] <= 0
         if is_blocked and call.may_block:
             yield call
-
-
-def _capacity(target: object) -> int:
-    """Return a queue's size limit, or 0. Another thread reads it, because a property may need a stuck call's lock."""
-    limits: list[object] = []
-
-    def read_limits() -> None:
-        limits.extend(optional_attribute(target, name) for name in _CAPACITIES)
-
-    reader = Thread(target=read_limits, daemon=True)
-    reader.start()
-    reader.join(_PROPERTY_SECONDS)
-    return next((limit for limit in limits if isinstance(limit, int)), 0)
 
 
 def _lock_waits(

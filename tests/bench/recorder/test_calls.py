@@ -22,9 +22,7 @@ import pytest
 
 from splitbrain import ANY, Model, Recorder, UsageError, check, load
 
-pytestmark = pytest.mark.filterwarnings(
-    "ignore:no operations overlapped", "ignore:.* calls raised", "ignore:results of"
-)
+pytestmark = pytest.mark.filterwarnings("ignore:no operations overlapped")
 
 
 @dataclass
@@ -68,6 +66,9 @@ SCRIPTS = [
     ("get(1, 0) -> 0; put(1, 5); get(1, default=0) -> 5", KEYED, "VALID"),
     ("get(1, 0) -> 0; put(1, 0); get(1, 0) -> 0; get(1) -> 0", KEYED, "VALID"),
     ("put(1, 5); get(1, 0) -> 0", KEYED, "INVALID"),
+    ("put(1, 0); get(1, 0) -> 0; delete(1); get(1, 0) -> 0; put(1, 5); get(1, 0) -> 5", KEYED, "VALID"),
+    ("put(1, 0); put(1, 5); get(1, 0) -> 0; get(1) -> 5", KEYED, "INCONCLUSIVE.*neither meaning"),
+    ("enqueue(None); enqueue(1); dequeue(); dequeue()", {}, "INCONCLUSIVE"),
     ("put(1, 5); pop(1) -> 5; pop(1, 0) -> 0", KEYED, "VALID"),
     ("put(1, 5); pop(1) -> 5; pop(1) -> 5", KEYED, "INVALID"),
     ("get(1, 0) -> 0; incr(1) -> 1; decr(1) -> 0; get(1, 0) -> 0", KEYED, "VALID"),
@@ -80,7 +81,14 @@ SCRIPTS = [
     ("dequeue(); enqueue(None); enqueue(1); dequeue(); dequeue() -> 1", {}, "VALID"),
     # Exceptions
     ("set(1); get() -> 1; get() -> OSError", {}, "INCONCLUSIVE  get.. raised OSError.*Traceback.*raise result"),
-    ("set(1); get() -> 1; get() -> FileNotFoundError; delete() -> KeyError", {}, "VALID"),
+    ("get() -> FileNotFoundError; delete() -> KeyError; set(1); get() -> 1", {}, "VALID"),
+    ("set(1); get() -> 1; get() -> KeyError", {}, "INCONCLUSIVE.*missing=KeyError.*Otherwise"),
+    ("set(1); get() -> 1; get() -> KeyError", {"unknown": KeyError}, "VALID"),
+    ("set(1); get() -> 1; delete() -> KeyError", {}, "INCONCLUSIVE.*missing=KeyError"),
+    ("inc(1) -> 1; inc(1) -> KeyError", {**KEYED, "missing": KeyError}, "INVALID"),
+    ("enqueue(1); enqueue(2); dequeue() -> 1; dequeue() -> TimeoutError", {}, "INCONCLUSIVE.*missing=TimeoutError"),
+    ("enqueue(1) -> queue.Full; enqueue(2); dequeue() -> 1", {}, "INCONCLUSIVE.*failed=Full"),
+    ("set(1); get() -> '1'; get() -> KeyError; set(2); get() -> '2'", {}, "INCONCLUSIVE.*KeyError"),
     ("set(1); get() -> 1; get(default=0) -> KeyError", {}, "INCONCLUSIVE  get.. raised"),
     ("set(1); get() -> 1; items() -> KeyError", {"missing": KeyError}, "INCONCLUSIVE  items.. raised"),
     ("inc() -> 1; inc() -> KeyError", {"missing": KeyError}, "INCONCLUSIVE  inc.. raised"),
@@ -93,16 +101,31 @@ SCRIPTS = [
     # The outcomes of updates
     ("set(1); set(2) -> SystemExit; get() -> 1; get() -> 2", {}, "VALID"),
     ("set(1); set(2) -> OSError; get() -> 1; get() -> 2", {"failed": OSError}, "INVALID"),
-    ("set(1) -> True; set(2) -> False; get() -> 1", {}, "VALID"),
-    ("set(1) -> True; set(2) -> False; get() -> 2", {}, "VALID"),
-    ("set(1) -> True; set(2) -> False; get() -> 1; get() -> 2", {}, "INVALID"),
+    ("set(1) -> True; set(2) -> False; get() -> 1", {}, "INCONCLUSIVE.*failed=False"),
+    ("set(1) -> True; set(2) -> False; get() -> 1", {"failed": False}, "VALID"),
+    ("set(1) -> True; set(2) -> False; get() -> 2", {}, "INCONCLUSIVE.*failed=False"),
+    ("set(1) -> True; set(2) -> False; get() -> 2", {"f": {"set": "write"}}, "VALID"),
+    ("set(1) -> False; set(2) -> True; get() -> 2", {}, "VALID"),
+    ("set(1) -> True; set(2) -> False; get() -> 1; get() -> 2", {"unknown": False}, "VALID"),
+    ("set(1) -> True; set(2) -> False; get() -> 2; get() -> 1", {}, "INVALID"),
     ("set(1) -> True; set(2) -> False; get() -> 2", {"failed": False}, "INVALID"),
     ("set(1); set(2) -> 1; get() -> 2", {}, "VALID"),
+    ("set(1); set(2) -> 1; set(3) -> 1; get() -> 3", {}, "INCONCLUSIVE.*not the previous values"),
+    ("set(1); set(2) -> 1; set(3) -> 1; get() -> 3", {"f": {"set": "write"}}, "VALID"),
+    ("set(1) -> 1; set(2) -> 2; get() -> 2", {}, "VALID"),
+    ("put(1, 5); delete(1) -> 5; delete(1); get(1)", KEYED, "VALID"),
+    ("put(1, 5); delete(1) -> 5; delete(1) -> 5; delete(1); get(1)", KEYED, "INCONCLUSIVE.*not the previous values"),
+    ("set(5) -> 11; set(6) -> 14; get() -> 6", {}, "VALID"),
+    ("set(5) -> 11; set(6) -> 14; set(7) -> 14; get() -> 7", {}, "INCONCLUSIVE"),
+    ("rpush(1, 5) -> 1; rpush(1, 6) -> 2; lpop(1) -> 5; rpush(1, 7) -> 2", KEYED, "VALID"),
+    ("rpush(1, 5) -> 1; rpush(1, 6) -> 2; lpop(1) -> 5; rpush(1, 7) -> 1", KEYED, "INCONCLUSIVE.*fit no order"),
+    ("add(5) -> 2; add(6) -> 1; read() -> [5, 6]", {}, "INCONCLUSIVE.*add.. were not checked"),
     ("set(1); set(2) -> 1; set(3) -> 1", {"f": {"set": "exchange"}}, "INVALID"),
     ("inc() -> 0; inc() -> 1; get() -> 2", {}, "INCONCLUSIVE.*fetch-add"),
     ("inc() -> 0; inc() -> 1; get() -> 2", {"f": {"inc": "fetch-add"}}, "VALID"),
     ("inc() -> 1; inc() -> 1", {}, "INVALID"),
-    ("add(2) -> True; add(9) -> False; get() -> 2", {}, "VALID"),
+    ("add(2) -> True; add(9) -> False; get() -> 2", {}, "INCONCLUSIVE.*failed=False"),
+    ("add(2) -> True; add(9) -> False; get() -> 2", {"failed": False}, "VALID"),
     ("setnx(1, 5) -> 1; setnx(1, 6) -> 0; cas(1, 5, 7) -> True; get(1) -> 7", KEYED, "VALID"),
     ("add(1); contains(1) -> True; discard(1); contains(1) -> False", {}, "VALID"),
     ("add(1); contains(1) -> False", {}, "INVALID"),
@@ -130,13 +153,31 @@ SCRIPTS = [
     ("put(1, None); get(1); contains(1) -> True", KEYED, "VALID"),
     ("contains(1) -> True; put(1, 5); get(1) -> 5", KEYED, "INCONCLUSIVE.*initial="),
     ("contains(1) -> True; put(1, 5); get(1) -> 5", {**KEYED, "initial": {1: 4}}, "VALID"),
+    ("put(1, None); get(1); contains(1) -> False", KEYED, "INCONCLUSIVE.*contains.. fit no order"),
+    ("incr(1) -> 1; delete(1) -> 1; delete(1) -> 0; contains(1) -> False", KEYED, "VALID"),
+    ("incr(1) -> 1; contains(1) -> False", KEYED, "INCONCLUSIVE.*fit no order"),
+    # Sizes
+    ("put(1, 5); put(2, 6); get(1) -> 5; len() -> 2; keys() -> [b'2', b'1']", KEYED, "VALID"),
+    ("put(1, 5); get(1) -> 5; len() -> 2", KEYED, "INCONCLUSIVE.*len.. fit no order"),
+    ("put(1, 5); get(1) -> 5; len() -> 2", {**KEYED, "f": {"len": None}}, "VALID"),
+    ("put(1, 5); put(2, 6); get(1) -> 5; len() -> 1; keys() -> [2]", {**KEYED, "evicts": True}, "VALID"),
+    ("put(1, 5); get(1) -> 5; get(1); keys() -> [1]", {**KEYED, "evicts": True}, "INCONCLUSIVE.*fit no order"),
+    ("put(1, 5); get(1) -> 5; contains(1) -> False; len() -> 1", KEYED, "INVALID"),
+    ("put(1, 5); get(1) -> 5; values() -> [5]", KEYED, "INCONCLUSIVE.*values.. were not checked"),
+    ("put(1, 5); get(1) -> 5; values() -> {1: 5}.values()", KEYED, "VALID"),
+    ("enqueue(2); qsize() -> 2; dequeue() -> 1; empty() -> False", {"initial": [1]}, "VALID"),
     # Counters
     ("incr(1) -> 1; delete(1); get(1); incr(1) -> 1", KEYED, "VALID"),
     ("incr() -> 1; delete(); incr() -> 2", {}, "INVALID"),
     ("incr() -> 1; delete(); get() -> 0", {}, "INCONCLUSIVE.*rmw-register:0"),
     ("incr(0.5); get() -> 0.5", {}, "incr.. got the amount 0.5"),
     # Conversions
-    ("set('a'); get() -> b'a'; set(7); get() -> b'7'; set(True); get() -> 1", {}, "VALID"),
+    ("set('a'); get() -> b'a'; set(7); get() -> b'7'", {}, "VALID"),
+    ("set(True); get() -> 1; set(2); get() -> 2.0", {}, "VALID"),
+    ("set(7); get() -> '7'", {}, "INCONCLUSIVE.*as_text=True"),
+    ("set(7); get() -> '7'; incr() -> 8; get() -> '8'", {"as_text": True}, "VALID"),
+    ("set(7); get() -> '7'", {"as_text": False, "initial": None}, "INCONCLUSIVE.*convert"),
+    ("set('a'); get() -> 'a'; get() -> b'a'", {}, "INCONCLUSIVE.*as_text=True"),
     ("set(7); set(8); get() -> b'7'", {}, "INVALID"),
     ("set('7'); incr() -> 8; get() -> b'8'", {}, "VALID"),
     ("set([1]); get() -> '[1]'", {}, "INCONCLUSIVE.*convert"),
@@ -177,7 +218,7 @@ SCRIPTS = [
     # Calls without a certain meaning
     ("set(1); clear(); get()", {}, "unknown operation clear: pass f="),
     ("set(1); get_all() -> [1]", {}, "unknown operation get_all"),
-    ("save(1); stats(); qsize(); get() -> 1", {"f": {"save": "write", "stats": None}}, "VALID"),
+    ("save(1); stats(); close(); get() -> 1", {"f": {"save": "write", "stats": None}}, "VALID"),
     ("set(1, 5, nx=True)", KEYED, "the argument nx"),
     ("set(1, 5)", {}, "the argument 5.*keyed=True"),
     ("put(1); get() -> 1", {}, "put may write"),
@@ -412,24 +453,9 @@ def test_a_lost_update_in_sqlite():
 
 
 def test_a_weak_pass_warns():
-    with pytest.warns(UserWarning, match="no operations overlapped|missing=KeyError") as caught:
+    with pytest.warns(UserWarning, match="no operations overlapped") as caught:
         replayed("get() -> KeyError; set(1); get() -> 1").verify()
-    assert [warning.filename for warning in caught] == [__file__] * 2
-
-
-@pytest.mark.parametrize(
-    ("script", "warning"),
-    [
-        ("set(1); get() -> 1; get() -> KeyError; get() -> KeyError", "2 of 4 calls raised KeyError"),
-        ("set(1); set(2) -> False; get() -> 1", "failed=False"),
-        ("set(1); set(2) -> 1; set(3) -> 1; get() -> 3", "2 in all.*exchange"),
-        ("set(0); set(1); get(default=0) -> 0; get() -> 1", "placeholder"),
-        ("add(5) -> 1; add(6) -> 2; read() -> [5, 6]", "whether the set changed"),
-    ],
-)
-def test_unchecked_results_cause_a_warning(script, warning):
-    with pytest.warns(UserWarning, match=warning):
-        replayed(script).verify()
+    assert [warning.filename for warning in caught] == [__file__]
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""An undeclared exception causes only a warning if a correct object could have raised it from that call."""
+"""An undeclared exception passes only if a correct object could have raised it from that call, at that time."""
 
 import queue
 from concurrent.futures import Future
@@ -11,7 +11,7 @@ import pytest
 
 from splitbrain import Recorder
 
-pytestmark = pytest.mark.filterwarnings("ignore:no operations overlapped", "ignore:.* calls raised")
+pytestmark = pytest.mark.filterwarnings("ignore:no operations overlapped")
 
 
 class Versions:
@@ -54,7 +54,7 @@ def test_an_index_error_is_no_missing_value_after_a_write(options, is_failure):
     target.versions[1].clear()
     with suppress(IndexError):
         store.get(1)
-    with expecting(is_failure, r"get\(\) raised IndexError"):
+    with expecting(is_failure, "the verdict depends on the meaning of IndexError"):
         store.verify()
 
 

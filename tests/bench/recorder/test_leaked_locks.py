@@ -11,7 +11,7 @@ import pytest
 
 from splitbrain import Recorder
 
-pytestmark = pytest.mark.filterwarnings("ignore:no operations overlapped", "ignore:.* calls raised")
+pytestmark = pytest.mark.filterwarnings("ignore:no operations overlapped")
 LEAKED = r"^INCONCLUSIVE  acquire\(\) gave up.* although the lock had been released"
 
 

@@ -12,7 +12,7 @@ import pytest
 
 from splitbrain import Recorder, check
 
-pytestmark = pytest.mark.filterwarnings("ignore:no operations overlapped", "ignore:.* calls raised")
+pytestmark = pytest.mark.filterwarnings("ignore:no operations overlapped")
 
 
 def expecting(start):

@@ -11,9 +11,9 @@ from unittest.mock import Mock
 import pytest
 
 from splitbrain import Model, Recorder
-from splitbrain.bench.recorder import waits
+from splitbrain.bench.recorder import attributes, waits
 
-pytestmark = pytest.mark.filterwarnings("ignore:no operations overlapped", "ignore:.* calls raised")
+pytestmark = pytest.mark.filterwarnings("ignore:no operations overlapped")
 STUCK = "^INCONCLUSIVE  calls never returned"
 
 
@@ -190,7 +190,7 @@ def test_a_capacity_may_be_a_property_that_needs_a_lock(monkeypatch, is_locked):
     jobs.get()
     jobs.put(2)
     jobs.put(3)
-    monkeypatch.setattr(waits, "_PROPERTY_SECONDS", 0 if is_locked else None)
+    monkeypatch.setattr(attributes, "_PROPERTY_SECONDS", 0 if is_locked else None)
     with lock if is_locked else nullcontext():
         assert_verdict(jobs, "queue", may_wait=not is_locked)
 
