@@ -34,7 +34,12 @@ def small_value(output: Value) -> Value:
     number = output[:QUOTED_CHARACTERS].partition(" ")[0]
     if number.isdecimal() and output == _padded(int(number)):
         return int(number)
-    return f"{output[:QUOTED_CHARACTERS]}… (damaged, {len(output):,} characters)"
+    return damaged(output)
+
+
+def damaged(text: str) -> str:
+    """Return a short string for a value that was never written."""
+    return f"{text[:QUOTED_CHARACTERS]}… (damaged, {len(text):,} characters)"
 
 
 def _padded(value: Value) -> Value:

@@ -17,6 +17,8 @@ from splitbrain.support.processor_time import processor_time
 from splitbrain.support.units import Duration
 from splitbrain.systems.system import System
 
+from ..checking.runs.replica_reads import workload_with_servers
+from ..checking.runs.run_metrics import RunMetrics
 from ..definition.test import Arguments, Test
 from ..exit_codes import VALID
 from ..runner.preparation import prepare, provenance_of
@@ -190,12 +192,12 @@ def _execute(test: Test, prepared: PreparedRun, settings: RunSettings, writer: R
     # An application did not serve after a kill during its first start. It may be unable to start at all.
     if finished.runtime.needs_control_run and not finished.interrupted:
         _require_start_without_faults(test)
-    budget = budget_of(settings.budget)
     if not finished.summary.exchanges:  # the raw requests and responses of a `store()`
         return executed
-    return replace_data(
-        executed, finished=review_responses(finished, prepared.test, prepared.workload.checkers, budget)
-    )
+    metrics = RunMetrics(prepared.test, prepared.system, prepared.workload, prepared.deployment, finished)
+    checkers = workload_with_servers(metrics).checkers
+    reviewed = review_responses(finished, prepared.test.clients, checkers, budget_of(settings.budget))
+    return replace_data(executed, finished=reviewed)
 
 
 def _final_result(result: RunResult, writer: RunWriter, guard: VerdictGuard, cpu_seconds: float) -> RunResult:

@@ -49,6 +49,7 @@ from .run_result import RunResult, summarize_history
 from .run_settings import Annotations, Recording, RunSettings
 from .run_writer import RunWriter
 lazy from ..checking.runs.lost_writes import reclassify_as, reclassify_by_final_reads, reclassify_for_single_server
+lazy from ..checking.runs.responses.review import undecided
 lazy from ..diagnosis.failed_run import FailedRun
 lazy from ..diagnosis.maelstrom_trace import trace_of_maelstrom
 lazy from ..diagnosis.source_lines import with_source_lines  # Its libraries exist only where the tracer does.
@@ -288,6 +289,9 @@ def _with_annotations(record: RunRecord, recording: Recording) -> RunRecord:
 
 def _check_stages(finished: FinishedRun, workload: Workload, budget: Budget) -> Iterator[tuple[Verdicts, str]]:
     """Yield increasingly detailed verdicts, each with the reason why the run or check was interrupted, if any."""
+    if finished.ambiguous_response and finished.ambiguous_response.explains_violation:
+        yield undecided(workload.checkers), finished.interrupted
+        return
     if finished.interrupted:
         yield violations_so_far(finished.history, workload.checkers), finished.interrupted
         return

@@ -248,8 +248,7 @@ class RunWriter:
             self._complete_journal(finished.history)
             if files_read := finished.files_read:
                 self._write(lambda run_dir: run_dir.update_test(with_inputs(run_dir.recorded, files_read)))
-            differs_from_journal = runtime_record.spans or finished.is_revised  # in its times or outcomes
-            if differs_from_journal:
+            if runtime_record.spans:  # The history has more exact times than the journal.
                 self._write(lambda run_dir: run_dir.write(HISTORY, jsonl.write(finished.history).decode()))
             compressed = runtime_record.trace.compressed
             run = CheckedRun(record, finished.history, checked.verdicts, servers, trace)

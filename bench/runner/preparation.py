@@ -51,6 +51,9 @@ def prepare(
     system, workload, kind = _resolved(test)
     abilities = kind.capabilities(test)
     require_options(abilities, test, network_advice, capture=pcap, keep_data=keep_data)
+    if system.database is not None:
+        for request in test.requests:
+            system.database._require_request(request.f, request.key, request.input)
     deployment = deploy(system, test)
     plan = test.plan if recorded is None else recorded
     if plan is None:

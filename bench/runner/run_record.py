@@ -245,7 +245,7 @@ def _with_final_ignore_reason(crash: Crash, observed: Observed) -> Crash:
 def _with_responses(record: RunRecord, run: FinishedRun, checked: Verdicts) -> RunRecord:
     """Add the raw responses of a declared store: the ambiguous one that decides, or those of the counterexample."""
     for ambiguity in filter(None, (ambiguity_in_recovery(run), run.ambiguous_response)):
-        if ambiguity.code == record.reason_code:
+        if ambiguity.code == record.reason_code or ambiguity.explains_violation:
             return replace(record, doubts=(*record.doubts, "unclear-response"), responses=(ambiguity.exchange,))
     return replace(record, responses=responses_in_counterexamples(run, checked.verdicts))
 

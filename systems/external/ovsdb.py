@@ -18,6 +18,7 @@ from splitbrain.histories.operation import Value
 from ..database import Adapter, Connection, Program, Refused, Site, Unknown
 from .catalogue import DATABASES
 from .declare import MINORITY_WITHOUT_EXPIRY, describe_divergence, external
+from .stored_data import only
 
 CLIENT_PORT = 6640
 PEER_PORT = 6644
@@ -118,7 +119,7 @@ class Session:
             case "read", _ if op.key is None:  # The `set` workload reads its whole set.
                 return tuple(sorted(row["number"] for row in self._read("element", [], ["number"])))
             case "read", _:
-                return next((row["value"] for row in self._read("register", where, ["value"])), None)
+                return only(row["value"] for row in self._read("register", where, ["value"]))
             case "write", value:
                 clear = {"op": "delete", "table": "register", "where": where}
                 put = {"op": "insert", "table": "register", "row": {"key": str(op.key), "value": value}}

@@ -15,6 +15,7 @@ from splitbrain.histories.operation import Value
 from splitbrain.support.units import SECOND
 
 from ..database import Refused
+from .stored_data import key_name
 
 
 class SqlClient(ABC):
@@ -72,6 +73,8 @@ class SqlClient(ABC):
     def _transfer(self, source: int, target: int, amount: int) -> None:
         """Read both balances and then write both, as an application would. This relies on isolation or locks."""
         balances: dict[int, int] = dict(self._execute(self._select_two_accounts, source, target))
+        if not balances.keys() >= {source, target}:  # The next read of all accounts shows the loss.
+            raise Refused("an account is missing")
         if balances[source] < amount:
             raise Refused("not enough there")
         update = f"update {self._tables}accounts set balance = %s where number = %s"
@@ -87,7 +90,7 @@ class SqlClient(ABC):
         """Run a step. Return the value that was read or written, the rows of a scan, or whether it deleted a row."""
 
     @abstractmethod
-    def _compare_and_set(self, row: str, old: Value, new: Value) -> bool: ...
+    def _compare_and_set(self, row: str, old: Value, new: Value) -> Value: ...
 
     @abstractmethod
     def _transaction(self) -> AbstractContextManager[None]: ...
@@ -139,4 +142,4 @@ def run_steps(steps: Value, step: Callable[[str, Value, Value], Value], pause: i
 
 def row_name(key: Value) -> str:
     """Return a key's row name. Integers are zero-padded, so that the names sort in numeric order."""
-    return f"{key:012}" if type(key) is int else str(key)
+    return f"{key:012}" if type(key) is int else key_name(key)

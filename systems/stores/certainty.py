@@ -1,128 +1,73 @@
-"""Rates how sure the client of a `store()` can be that it understood a response, to prevent false violations.
-
-The user declares patterns that recognize responses. A loose match may be wrong, as when an error is taken for an
-acknowledgement, and the write then appears lost:
+"""Tells a response whose meaning is declared from one whose meaning the client has to guess.
 
     declaration            response                  meaning    certainty
     ok="STORED"            STORED                    ok         certain
     ok="STORED"            STORED on one replica     ok         guess
-    ok="STORED"            202 STORED                ok         ambiguous
     (none)                 200 leadership lost       ok         guess
     missing="not found"    503 leader not found      missing    guess
-    missing=404            404                       missing    certain
-    missing=404            404 shard not found       missing    guess
-    (none)                 200 saved, no replica     unknown    guess
+    missing=404            404 no such key           missing    certain
+    (none)                 404 shard not found       missing    guess
 
-A violation may rest on a guess only if other responses of the run confirm it, and never on an ambiguous response.
-The last row is the opposite risk: if that response is an acknowledgement, its unknown outcome can hide a lost write.
-
-`protocol` holds the declaration. A pattern is a status (int), a phrase (str), a regular expression or a function.
-`affirming_patterns` is `matching_patterns` without negated matches, such as `NOT_STORED` for "STORED".
+A guess may be an error instead. bench/checking/runs/responses/review.py checks the history both ways.
 """
 
 import re
 from http import HTTPStatus
 from typing import Final
 
-from .exchange import Certainty, Meaning
-from .protocol import Kind, StoreProtocol
-from .responses import Pattern, Response, affirming_patterns, is_whole_response, matching_patterns, phrase_expression
+from .exchange import Meaning
+from .protocol import StoreProtocol
+from .responses import (
+    DefaultStatus,
+    Pattern,
+    Response,
+    affirming_patterns,
+    first_match,
+    is_whole_response,
+    matching_patterns,
+)
 from .values import STORED_VALUE
 
 _JSON_FIELD: Final = re.compile(r'\{?"[^"]+":\s*\S')
 """A phrase with a field's name and its value, such as `"success": true`."""
 
 
-def certainty_of(protocol: StoreProtocol, kind: Kind, meaning: Meaning, response: Response) -> Certainty:
-    """Return how well the declaration supports the meaning that the client gave to the response."""
-    by_status = status_implies(protocol, meaning, response)
-    if by_status and not response.text:  # Any body may contradict the status, so it is rated too.
-        return "certain"
+def is_guess(protocol: StoreProtocol, meaning: Meaning, response: Response) -> bool:
+    """Whether the declaration leaves room for this result to be an error message."""
     match meaning:
         case "ok":
-            return _acknowledgement_certainty(protocol, response, by_status=by_status)
+            return not _is_certain_acknowledgement(protocol, response)
         case "value":
-            return _value_certainty(protocol, response)
+            return not _is_certain_value(protocol, response)
         case "missing" | "mismatch":
-            patterns = matching_patterns(getattr(protocol, meaning), response)
-            is_definite = any(_is_definite(pattern, response, by_status=by_status) for pattern in patterns)
-            return "certain" if is_definite else "guess"
-        case "not_leader":
-            return _rejection_certainty(protocol, response, by_status=by_status)
-        case "unknown" if kind != "read" and protocol.may_be_acknowledgement(response):
-            return "guess"
-    return "certain"
+            return not any(_covers(each, response) for each in matching_patterns(getattr(protocol, meaning), response))
+    return False
 
 
-def status_implies(protocol: StoreProtocol, meaning: Meaning, response: Response) -> bool:
-    """Whether the response's status has this meaning, in the declaration or in HTTP."""
-    if meaning not in ("ok", "missing", "mismatch", "not_leader"):
-        return False
-    if meaning == "ok" and protocol.ok is None:
-        return response.status in (HTTPStatus.CREATED, HTTPStatus.NO_CONTENT)
-    if meaning in ("missing", "mismatch") and response.status == HTTPStatus.NOT_FOUND:
-        return True
-    return response.status in matching_patterns(getattr(protocol, meaning), response)
+def _is_certain_acknowledgement(protocol: StoreProtocol, response: Response) -> bool:
+    if protocol.ok is None:
+        return protocol.is_plain_acknowledgement(response)
+    patterns = affirming_patterns(protocol.ok, response)
+    if response.status == HTTPStatus.ACCEPTED:  # Whatever its text says, the write may never be applied.
+        patterns = [pattern for pattern in patterns if isinstance(pattern, int) or callable(pattern)]
+    return any(_covers(each, response) or (isinstance(each, str) and _JSON_FIELD.match(each)) for each in patterns)
 
 
-def _acknowledgement_certainty(protocol: StoreProtocol, response: Response, *, by_status: bool) -> Certainty:
-    patterns = [] if protocol.ok is None else affirming_patterns(protocol.ok, response)
-    if any(map(callable, patterns)):
-        return "certain"
-    if response.status == HTTPStatus.ACCEPTED and not by_status:  # The write may never be applied.
-        return "ambiguous"
-    if (protocol.ok is None or by_status) and protocol.is_plain_acknowledgement(response):
-        return "certain"
-    has_field = any(isinstance(pattern, str) and _JSON_FIELD.match(pattern) for pattern in patterns)
-    return "certain" if has_field or any(_covers_text(pattern, response) for pattern in patterns) else "guess"
-
-
-def _value_certainty(protocol: StoreProtocol, response: Response) -> Certainty:
-    """Rate a read's value. `protocol.value` extracts it, and may also match by accident inside an error message."""
+def _is_certain_value(protocol: StoreProtocol, response: Response) -> bool:
+    """`protocol.value` may also match by accident inside an error message."""
     extractor = protocol.value
-    if extractor is None or extractor == "{value}" or callable(extractor):
-        return "certain"
-    if isinstance(extractor, re.Pattern):
-        return "certain" if extractor.match(response.text) else "guess"
-    if "{value}" in extractor and not _JSON_FIELD.match(extractor):
-        return "certain" if is_whole_response(extractor, response) else "guess"
+    if extractor is None or callable(extractor):
+        return True
+    if isinstance(extractor, re.Pattern) or ("{value}" in extractor and not _JSON_FIELD.match(extractor)):
+        match = first_match(extractor, response)
+        return match is None or match.start() == 0
     value = protocol.value_in(response)
     # An error may fill the JSON field with a message, or with the default 0.
-    return "certain" if STORED_VALUE.fullmatch(value) and value != "0" else "guess"
+    return bool(STORED_VALUE.fullmatch(value)) and value != "0"
 
 
-def _is_definite(pattern: Pattern, response: Response, *, by_status: bool) -> bool:
-    """Whether a match of `missing` or `mismatch` is certain. Text with an undeclared 5xx status may be any error."""
-    if (response.status or 0) >= HTTPStatus.INTERNAL_SERVER_ERROR and not by_status:
-        return callable(pattern)
-    return _covers_text(pattern, response)
-
-
-def _covers_text(pattern: Pattern, response: Response) -> bool:
-    """Whether a matching pattern accounts for the whole text. Expressions and functions are trusted to."""
-    return is_whole_response(pattern, response) if isinstance(pattern, str) else not isinstance(pattern, int)
-
-
-def _rejection_certainty(protocol: StoreProtocol, response: Response, *, by_status: bool) -> Certainty:
-    """A rejection usually also names the leader, so its phrase need not be the whole response."""
-    patterns = matching_patterns(protocol.not_leader, response)
-    if by_status:
-        return "guess" if all(isinstance(pattern, int) for pattern in patterns) else "certain"
-    partial_phrases = [
-        pattern for pattern in patterns if isinstance(pattern, str) and not is_whole_response(pattern, response)
-    ]
-    # Certain if the protocol itself defines the rejection (a redirect, say), or any match is not a partial phrase.
-    if not partial_phrases or partial_phrases != patterns:
-        return "certain"
-
-    # Ambiguous if the text also matches `ok`.
-    acknowledgements = [] if protocol.ok is None or response.is_error else affirming_patterns(protocol.ok, response)
-    if any(isinstance(pattern, str | re.Pattern) for pattern in acknowledgements):
-        return "ambiguous"
-    # A part of an identifier, such as "retry" in `DO_NOT_RETRY`, is only a guess.
-    whole_word_patterns = (rf"(?<!_){phrase_expression(phrase).pattern}(?!_)" for phrase in partial_phrases)
-    return (
-        "certain"
-        if any(re.search(pattern, response.text, re.IGNORECASE) for pattern in whole_word_patterns)
-        else "guess"
-    )
+def _covers(pattern: Pattern, response: Response) -> bool:
+    """Whether a matching pattern declares the whole response. A status, an expression and a function always do."""
+    if isinstance(pattern, DefaultStatus):
+        return not response.text
+    return not isinstance(pattern, str) or is_whole_response(pattern, response)

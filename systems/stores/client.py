@@ -5,6 +5,8 @@ from collections import deque
 from collections.abc import Callable, Collection, Sequence
 from typing import Final
 
+from msgspec.structs import replace
+
 from splitbrain.errors import ContractError
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value
@@ -13,7 +15,7 @@ from ..database import ClientExited, Refused, Site, Unknown, Unreachable
 from .channels import Channel, Rejected
 from .exchange import Exchange
 from .protocol import CHANGES, Arguments, Kind, Result
-from .values import from_store, to_store
+from .values import STORED_VALUE, from_store, to_store
 
 RETRY_PAUSE_FRACTION: Final = 0.05
 """The pause before a retry, as a fraction of the operation timeout."""
@@ -114,7 +116,9 @@ class StoreClient:
             else:
                 if is_applied:
                     return True
-                # The server may have evaluated the condition again, after the first attempt changed the value.
+                # The server may have evaluated the condition again, after the first attempt changed the value. The
+                # run is also checked with the mismatch as the outcome, which is what `retry=True` promises.
+                self.store_exchanges[-1] = replace(self.store_exchanges[-1], ambiguity="retried-mismatch")
                 raise Unknown(f"{error}; a retry then got a mismatch")
             servers.rotate(-1)
         raise error
@@ -122,7 +126,7 @@ class StoreClient:
     def _is_worth_retrying(self, error: Unknown) -> bool:
         """A client program's exit and a possible acknowledgement must reach the report, so they end the operation."""
         responses = [each for each in self.store_exchanges if each.has_response and each.meaning == "unknown"]
-        if isinstance(error, ClientExited) or any(each.is_discarded_acknowledgement for each in responses):
+        if isinstance(error, ClientExited) or any(each.ambiguity == "error-word" for each in responses):
             return False
         return len(responses) < MAX_UNKNOWN_RESPONSES
 
@@ -154,16 +158,17 @@ class StoreClient:
         try:
             return channel.call(kind, arguments)
         finally:
-            if channel.exchange is not None:
-                self.store_exchanges.append(channel.exchange)
+            self.store_exchanges += filter(None, (channel.late_surplus, channel.exchange))
 
     def _create(self, arguments: Arguments) -> Result:
         """Run a compare-and-set that expects a missing key. Without `create`, a read can still show that it fails."""
         if "create" in self._kinds:
             return self.call("create", arguments)
-        if self.call("read", arguments) is None:
+        stored = self.call("read", arguments)
+        if stored is None:
             raise Refused("the key is missing, and the client has no `create` request")
-        return False
+        # No model accepts a corrupt value as the result of a compare-and-set.
+        return False if STORED_VALUE.fullmatch(str(stored)) else str(from_store(str(stored)))
 
     def _channel(self, name: str) -> Channel:
         if name not in self._channels:

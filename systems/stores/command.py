@@ -8,6 +8,7 @@ from typing import Final
 
 from splitbrain.errors import UsageError
 
+from .escaping import KEY, words_problem
 from .protocol import StoreProtocol
 
 SCRIPT_SUFFIXES: Final = (
@@ -25,6 +26,7 @@ SCRIPT_SUFFIXES: Final = (
     ".jar",
     ".dll",
 )
+_OPERATORS: Final = frozenset(("&&", "|", ">", "<", "&"))
 _QUOTED: Final = re.compile(r"""\\.|'[^']*'|"(?:\\.|[^"\\])*\"""", re.DOTALL)
 """An escaped character or a quoted string."""
 _SHELL_OPERATOR: Final = re.compile(r"^(\|[|&]|[0-9&]?[<>]+(&[0-9])?)|[;&]$")
@@ -34,6 +36,15 @@ _SHELL_OPERATOR: Final = re.compile(r"^(\|[|&]|[0-9&]?[<>]+(&[0-9])?)|[;&]$")
 @dataclass(frozen=True, kw_only=True)
 class Command(StoreProtocol):
     """A client for `store` that runs a program for each request: `./kvctl --server {endpoint} get {key}`."""
+
+    def _key_problem(self, template: str, key: str) -> str:
+        if "\0" in key:
+            return "a null byte"
+        if key in _OPERATORS:
+            return "a shell operator"
+        if key.startswith("-") and f" {KEY}" in template.partition(" -- ")[0]:
+            return "a leading dash, which starts an option,"
+        return words_problem(template, key)
 
 
 def split_command(line: str, here: Path) -> list[str]:
@@ -47,7 +58,7 @@ def split_command(line: str, here: Path) -> list[str]:
         raise UsageError(f"store(): cannot split the command {line!r:.80}: {error}") from None
     if not words:
         raise UsageError("store(): a command is empty")
-    if "=" in words[0] or {"&&", "|", ">", "<", "&"}.intersection(words):
+    if "=" in words[0] or _OPERATORS.intersection(words):
         raise UsageError(f"store(): no shell runs {line!r:.80}: pass variables in `env`, or write sh -c '…'")
     program, *arguments = words
     return [

@@ -15,7 +15,8 @@ from typing import Final
 from splitbrain.errors import UsageError
 
 from ..database import Site
-from .quoting import masked, unmasked
+from .escaping import Escape, in_words, placeholder, replaced
+from .quoting import masked
 
 SITE_FIELDS: Final = ("name", "number", "address", "port", "endpoint", "directory", "group")
 SERVER_FIELDS: Final = (*SITE_FIELDS, "index", "member", "count", "here")
@@ -44,9 +45,10 @@ class Fields:
         self._quotes_paths = quotes_paths
         self._extra = extra
 
-    def fill(self, template: str) -> str:
+    def fill(self, template: str, escape: Escape = replaced) -> str:
+        """Return the finished text. `escape` replaces the placeholders of keys and secrets (escaping.py)."""
         text = _format_string(template).format_map(self)
-        return unmasked(text) if self._quotes_paths else text
+        return in_words(text) if self._quotes_paths else escape(text)
 
     def __getitem__(self, name: str) -> object:
         value = self._extra[name] if name in self._extra else self._value(name)
@@ -86,7 +88,7 @@ class Fields:
             case _ if name in site.options:
                 return site.options[name]
             case "secrets" if name not in site.groups.values():
-                return _SecretFields(site, self._quotes_paths)
+                return _SecretFields(site)
             case _:  # The name of a group, which lists its servers.
                 listed = [Fields(settings, each) for each in site.servers(name)]
         return settings.separator.join(map(str, listed))
@@ -94,15 +96,14 @@ class Fields:
 
 @dataclass(frozen=True)
 class _SecretFields:
-    """For `{secrets.token}`. In a command, a secret remains one word, as a path does."""
+    """For `{secrets.token}`. A secret is escaped like a key, except for its slashes: it may be part of a path."""
 
     _site: Site
-    _is_in_command: bool
 
     def __getattr__(self, name: str) -> str:
         secret = self._site.secrets[name]
         text = secret.decode(errors="replace") if isinstance(secret, bytes) else str(secret)
-        return masked(text) if self._is_in_command else text
+        return "/".join(map(placeholder, text.split("/")))
 
 
 def uses_secrets(template: str) -> bool:

@@ -1,5 +1,6 @@
 """The HTTP client of a declared store. No I/O."""
 
+import html
 import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
@@ -10,17 +11,21 @@ import h11
 
 from splitbrain.errors import UsageError
 
+from .escaping import KEY, Escape, for_json, for_url, line_problem, replaced
 from .protocol import Codec, Kind, TcpProtocol
-from .responses import Pattern, Response, text_of
+from .responses import DefaultStatus, Pattern, Response, response_of, text_of
 
 _REQUEST: Final = re.compile(r"([A-Z]+) +(/\S*)\s*(.*)", re.DOTALL)
+_NOT_FOUND: Final = DefaultStatus(404)
+_BODY_ESCAPES: Final[Mapping[str, Escape]] = {"json": for_json, "urlencoded": for_url, "xml": html.escape}
+"""By a word in the content type."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Http(TcpProtocol):
     """A client for `store` whose requests are a method, a path and an optional body: `PUT /kv/{key} {value}`."""
 
-    missing: Pattern = 404  # The response to a read of a missing key.
+    missing: Pattern = _NOT_FOUND  # The response to a read of a missing key.
     headers: Mapping[str, str] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
@@ -42,8 +47,30 @@ class Http(TcpProtocol):
             return True
         return super().is_rejection(response, names_other_server)
 
+    def is_plain_acknowledgement(self, response: Response) -> bool:
+        has_only_status = not response.text and response.status in (HTTPStatus.CREATED, HTTPStatus.NO_CONTENT)
+        return has_only_status or super().is_plain_acknowledgement(response)
+
     def may_be_acknowledgement(self, response: Response) -> bool:
         return response.status != HTTPStatus.ACCEPTED and super().may_be_acknowledgement(response)
+
+    def _escaped(self, request: str) -> str:
+        body = _parts(request)[2]
+        return replaced(request.removesuffix(body), for_url) + replaced(body, self._body_escape(body) or str)
+
+    def _key_problem(self, template: str, key: str) -> str:
+        _, target, body = _parts(template)
+        if key in (".", "..") and KEY in target.partition("?")[0]:
+            return "a relative path"
+        is_in_header = any(KEY in value for value in self.headers.values())
+        if is_in_header and not (key.isascii() and key.isprintable() and key == key.strip()):
+            return "what its header forbids (outer spaces, or text outside printable ASCII)"
+        return "" if self._body_escape(body.replace(KEY, "x")) else line_problem(body, key)
+
+    def _body_escape(self, body: str) -> Escape | None:
+        declared = [value for name, value in self.headers.items() if name.lower() == "content-type"]
+        content_type = declared[0] if declared else _content_type(replaced(body, lambda key: "x"))
+        return next((escape for word, escape in _BODY_ESCAPES.items() if word in content_type.lower()), None)
 
     def _is_acknowledged(self, kind: Kind, response: Response) -> bool:
         """After 202 Accepted, the write may be applied later, or never (RFC 9110, section 15.3.3)."""
@@ -66,6 +93,10 @@ class _HttpCodec:
     @property
     def is_reusable(self) -> bool:
         return self._http.our_state is self._http.their_state is h11.DONE and not any(self._http.trailing_data)
+
+    @property
+    def surplus(self) -> bytes:
+        return self._http.trailing_data[0]
 
     def encode(self, request: str) -> bytes:
         method, path, text = _parts(request)
@@ -103,7 +134,7 @@ class _HttpCodec:
     def _response(self) -> Response:
         status = self._head.status_code
         headers = {text_of(name).lower(): text_of(value) for name, value in self._head.headers.raw_items()}
-        return Response(text_of(self._body), status, headers, is_error=status >= 300)
+        return response_of(self._body, status=status, headers=headers, is_error=status >= 300)
 
 
 def _parts(request: str) -> tuple[str, ...]:
@@ -113,6 +144,6 @@ def _parts(request: str) -> tuple[str, ...]:
 
 
 def _content_type(body: str) -> str:
-    if body[0] in '{["':
+    if body.startswith(("{", "[", '"')):
         return "application/json"
-    return "application/x-www-form-urlencoded" if re.match(r"\w+=", body) else "text/plain"
+    return "application/x-www-form-urlencoded" if re.match(r"[\w%.~-]++=", body) else "text/plain"

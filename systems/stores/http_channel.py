@@ -26,7 +26,10 @@ class HttpChannel(TcpChannel):
             headers = {name: value for name, value in headers.items() if not uses_secrets(value)}
         host = self._fill_for_server(protocol.tls.server_name) if protocol.tls else site.address
         endpoint = site.endpoint if host == site.address else f"{host}:{site.port}"
-        return replace(protocol, headers=headers).codec(endpoint, self._fill)
+        return replace(protocol, headers=headers).codec(endpoint, self._fill_header)
+
+    def _fill_header(self, template: str) -> str:
+        return self._fields().fill(template)
 
     def _exchange(self, request: str) -> Response:
         response = super()._exchange(request)

@@ -3,10 +3,14 @@
 import re
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import ClassVar
+from typing import ClassVar, Final
 
 from .protocol import Codec, TcpProtocol
-from .responses import Pattern, Response, text_of
+from .responses import Pattern, Response, response_of
+
+SHORT_RESPONSE_BYTES: Final = 1 << 18
+LOOKBACK_BYTES: Final = 1 << 12
+"""In a response that is not short, the search for its end begins this far before the new data, to take linear time."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -30,34 +34,43 @@ class _LineCodec:
         self._until = protocol.until
         self._greeting = protocol.greeting.encode()
         """The text that ends the server's greeting. It is cleared once it has arrived."""
-        self._unread = b""
+        self._unread = bytearray()
 
     @property
     def is_reusable(self) -> bool:
         return bool(self._until) and not self._unread
+
+    @property
+    def surplus(self) -> bytes:
+        return bytes(self._unread)
 
     def encode(self, request: str) -> bytes:
         return (request + self._newline).encode()
 
     def decode(self, data: bytes) -> Response | None:
         """Add received bytes (empty at EOF). Return the response once it is complete, and None until then."""
+        start = 0 if len(self._unread) < SHORT_RESPONSE_BYTES else len(self._unread) - LOOKBACK_BYTES
         self._unread += data
         if self._greeting:
-            if self._greeting not in self._unread:
+            if (position := self._unread.find(self._greeting, start)) < 0:
                 return None
-            _, _, self._unread = self._unread.partition(self._greeting)
-            self._greeting = b""
-        if not self._unread:
+            del self._unread[: position + len(self._greeting)]
+            self._greeting, start = b"", 0
+        if not self._unread or (ending := self._ending(start, is_closed=not data)) is None:
             return None
-        if not self._until:  # The response ends when the server closes the connection.
-            return None if data else Response(text_of(self._unread))
+        text_end, response_end = ending
+        response = response_of(self._unread[:text_end])
+        del self._unread[:response_end]
+        return response
+
+    def _ending(self, start: int, *, is_closed: bool) -> tuple[int, int] | None:
+        """Return where the text and the whole response end. The match of an expression is part of the text."""
+        if not self._until:
+            return (len(self._unread), len(self._unread)) if is_closed else None
         if isinstance(self._until, str):
-            content, end, rest = self._unread.partition(self._until.encode())
-            if not end:
-                return None
-        elif match := self._until.search(self._unread.decode("latin-1")):  # one character for each byte
-            content, rest = self._unread[: match.end()], self._unread[match.end() :]
-        else:
-            return None
-        self._unread = rest
-        return Response(text_of(content))
+            terminator = self._until.encode()
+            position = self._unread.find(terminator, start)
+            return None if position < 0 else (position, position + len(terminator))
+        window = self._unread[start:].decode("latin-1")  # one character for each byte
+        match = self._until.search(window, 1 if start else 0)  # `^` must not match in the middle of the response.
+        return match and (start + match.end(), start + match.end())

@@ -10,7 +10,7 @@ from splitbrain.support.units import SECOND
 from ..course_lab import CourseLab
 from .exchange import Meaning
 from .protocol import StoreProtocol
-from .responses import Pattern, Response
+from .responses import Extracted, Pattern, Response
 
 TIMEOUT_NS: Final = 10 * SECOND
 """The default timeout of an operation. A timeout kills the program, so a short one would hide bugs in its retries."""
@@ -46,8 +46,8 @@ class LabProcess(Process):
     UNSUPPORTED_EXIT_CODE: ClassVar[int] = 64
     """The kit cannot run this solution. That is a usage error, and no failure of the solution."""
 
-    def value_in(self, response: Response) -> str:
-        return response.text
+    def _extract(self, response: Response) -> Extracted:
+        return Extracted(response.text)
 
     def _meaning_of_read(self, response: Response) -> Meaning:
         return "value" if response.text else "missing"

@@ -13,11 +13,11 @@ from splitbrain.errors import ContractError, UsageError
 
 from ..database import ClientExited, Unknown
 from ..framework import Framework
-from .channels import CHUNK_BYTES, ProtocolChannel
+from .channels import CHUNK_BYTES, ProtocolChannel, require_within_limit
 from .command import split_command
 from .fields import Fields
 from .process import LabProcess, Process
-from .responses import Response, quoted, text_of
+from .responses import Response, quoted, response_of, text_of
 
 MAX_STDERR_BYTES: Final = 1 << 14
 QUOTED_CHARACTERS: Final = 400
@@ -39,7 +39,7 @@ class ProcessChannel(ProtocolChannel):
         if self._program is None:
             self._program = _Program(self._command(), self._protocol)
         try:
-            return Response(self._program.ask(request, self._response_timeout))
+            return self._program.ask(request, self._response_timeout)
         except BaseException:
             self.close()
             raise
@@ -67,12 +67,12 @@ class _Program:
         self._pipes.register(process.stderr, selectors.EVENT_READ, self._take_stderr)
         self._marker = protocol.marker
         self._lab = protocol.lab if isinstance(protocol, LabProcess) else None
-        self._responses: list[str] = []
-        self._partial_line = b""
+        self._responses: list[Response] = []
+        self._partial_line = bytearray()
         self._last_line = self._errors = b""
         """The last stray line of standard output, and the end of standard error, since the last response."""
 
-    def ask(self, request: str, seconds: float) -> str:
+    def ask(self, request: str, seconds: float) -> Response:
         """Return the response. Raises Unknown if the program exits or does not respond in time."""
         waits_forever = self._lab is not None and not self._lab.replaces_clients
         deadline = math.inf if waits_forever else time.monotonic() + seconds
@@ -119,14 +119,18 @@ class _Program:
 
     def _take_stdout(self, data: bytes) -> None:
         """The marker may be in the middle of a line, because a library's output need not end with a newline."""
-        *lines, self._partial_line = (self._partial_line + data).split(b"\n")
+        self._partial_line += data
+        require_within_limit(len(self._partial_line), "a line of the client process")
+        if b"\n" not in data:
+            return
+        *lines, self._partial_line = self._partial_line.split(b"\n")
         for line in lines:
             stray, marker, response = line.partition(self._marker.encode())
             if stray:
-                self._last_line = stray
-                _log(stray + b"\n")
+                self._last_line = bytes(stray)
+                _log(self._last_line + b"\n")
             if marker:
-                self._responses.append(text_of(response))
+                self._responses.append(response_of(response.removeprefix(b" ")))
 
     def _take_stderr(self, data: bytes) -> None:
         self._errors = (self._errors + data)[-MAX_STDERR_BYTES:]
@@ -136,7 +140,7 @@ class _Program:
         """A surplus response would be mistaken for that of the next request, and could cause a false violation."""
         if self._responses:
             raise UsageError(
-                f"Process(): the client printed the extra response {quoted(self._responses[0])}: print "
+                f"Process(): the client printed the extra response {quoted(self._responses[0].text)}: print "
                 f"{self._marker} once per request, or pass a `marker` that its other output never contains"
             )
 
@@ -156,7 +160,7 @@ class _Program:
         return ClientExited(f"the client process {ending} during {quoted(request)}{printed}")
 
 
-def _excerpt(output: bytes) -> str:
+def _excerpt(output: bytes | bytearray) -> str:
     """Keep both ends: Go and Java print the error before its stack trace, and Python after it."""
     text = " ".join(text_of(output).split())
     half = QUOTED_CHARACTERS // 2

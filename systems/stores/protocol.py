@@ -17,12 +17,15 @@ import re
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 from dataclasses import dataclass
+from string import punctuation
 from typing import Any, ClassVar, Final, Literal, NamedTuple, Protocol
 
 from splitbrain.errors import UsageError
 
-from .exchange import Meaning
+from .escaping import KEY, in_line, line_problem
+from .exchange import Ambiguity, Meaning
 from .responses import (
+    Extracted,
     Extractor,
     Pattern,
     Response,
@@ -45,6 +48,7 @@ CHANGES: Final[tuple[Kind, ...]] = ("write", "append", "cas", "create")
 _ID_FIELDS: Final = ("id", "client", "sequence")
 _MESSAGE: Final = re.compile(r"(?!(nil|null|none|undefined|empty)$)[-0-9 ]*[a-z]{2}[ -~]*", re.IGNORECASE)
 """A line of words, other than the usual spellings of null."""
+_QUOTED: Final = re.compile(r'"(.*)"')
 
 
 class Arguments(NamedTuple):
@@ -75,7 +79,11 @@ class Codec(Protocol):
 
     @property
     def is_reusable(self) -> bool:
-        """Whether another request may follow. Surplus bytes would be mistaken for its response."""
+        """Whether the protocol allows another request on this connection."""
+
+    @property
+    def surplus(self) -> bytes:
+        """The bytes that arrived after the last response."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -168,12 +176,7 @@ class StoreProtocol:
 
     def value_in(self, response: Response) -> str:
         """Return the value in the response to a read, or "". Without `value`, it must look like a written value."""
-        if response.is_error:
-            return ""
-        if self.value is not None:
-            return extract(self.value, response)
-        text = response.text.strip('"')
-        return text if STORED_VALUE.fullmatch(text) else ""
+        return self._extract(response).value
 
     def is_plain_acknowledgement(self, response: Response) -> bool:
         """Whether a successful response to a write has only one possible meaning, even without `ok`."""
@@ -185,6 +188,42 @@ class StoreProtocol:
             return False
         is_plain_refusal = response.text.strip('"').lower() == "false"
         return bool(failure_words(response.text)) and not is_plain_refusal
+
+    def _escaped(self, request: str) -> str:
+        """Replace the placeholders in a request (escaping.py)."""
+        return in_line(request)
+
+    def _key_problem(self, template: str, key: str) -> str:
+        """Return the part of the key that this request cannot carry, or ""."""
+        return line_problem(template, key)
+
+    def _require_key(self, key: str) -> None:
+        """Raise UsageError unless all requests can carry the key. A request function must escape it itself."""
+        for kind, template in self.templates.items():
+            if isinstance(template, str) and KEY in template and (problem := self._key_problem(template, key)):
+                raise UsageError(f"{kind}={template!r:.80} cannot carry {problem} in the key {key!r:.80}: rename it")
+
+    def _extract(self, response: Response) -> Extracted:
+        if response.is_error:
+            return Extracted("")
+        if self.value is not None:
+            return extract(self.value, response)
+        text = quoted[1] if (quoted := _QUOTED.fullmatch(response.text)) else response.text
+        return Extracted(text if STORED_VALUE.fullmatch(text) else "")
+
+    def _ambiguity(self, kind: Kind, meaning: Meaning, response: Response) -> Ambiguity | None:
+        """Return why the response may say more than its meaning and its value, if it may."""
+        if kind != "read":
+            return "error-word" if meaning == "unknown" and self.may_be_acknowledgement(response) else None
+        if response._surplus and meaning in ("value", "missing"):
+            return "surplus"
+        if meaning != "value":
+            return None
+        value, has_rest = self._extract(response)
+        if has_rest:
+            return "extra-text"
+        touches_padding = response.text.startswith(value) or response.text.endswith(value)
+        return "padding" if response._padded_text and touches_padding and not callable(self.value) else None
 
     def _changes_without_id(self) -> list[Kind]:
         """Return the changing requests that carry neither `{id}` nor both `{client}` and `{sequence}`."""
@@ -201,7 +240,9 @@ class StoreProtocol:
             return self._meaning_of_read(response)
         if kind in ("cas", "create") and matches(self.mismatch, response):
             return "mismatch"
-        return "ok" if not response.is_error and self._is_acknowledged(kind, response) else "unknown"
+        if response.is_error:  # Only its status can declare it a success, as in `ok=303`.
+            return "ok" if response.status in matching_patterns(self.ok or (), response) else "unknown"
+        return "ok" if self._is_acknowledged(kind, response) else "unknown"
 
     def _meaning_of_read(self, response: Response) -> Meaning:
         if self._matches_outside_value(self.missing, response):
@@ -219,11 +260,17 @@ class StoreProtocol:
         return "value" if value and not is_error_message else "unrecognized"
 
     def _is_other_message(self, response: Response) -> bool:
-        """Without a status, only the `value` phrase marks a successful read: `VALUE {value}` rules out `BUSY`."""
+        """Without a status, only the `value` phrase marks a successful read: `VALUE {value}` rules out `BUSY`.
+
+        Words with a number, as in `VALUES 7`, may be a damaged result.
+        """
         if response.status is not None or not isinstance(self.value, str) or "{value}" not in self.value:
             return False
         prefix = self.value.partition("{")[0].strip()
-        return prefix.lower() not in response.text.lower() and bool(_MESSAGE.fullmatch(response.text))
+        if prefix.lower() in response.text.lower() or not _MESSAGE.fullmatch(response.text):
+            return False
+        words = (word.strip(punctuation) for word in response.text.split())
+        return bool(failure_words(response.text)) or not any(map(STORED_VALUE.fullmatch, words))
 
     def _matches_outside_value(self, pattern: Pattern, response: Response) -> bool:
         """Whether the pattern matches more than stored data. With `missing="404"`, `VALUE 404` is still a value."""

@@ -5,15 +5,16 @@ import re
 import shlex
 from collections.abc import Callable
 from dataclasses import dataclass
-from io import BytesIO
 from typing import ClassVar, Final
 
 from ..redis_errors import WRONG_SERVER_ERRORS
+from .escaping import in_words, words_problem
 from .protocol import Codec, Kind, TcpProtocol, Template
 from .responses import Pattern, Response, text_of
 
 NIL: Final = "(nil)"
 """The text of a null reply, as redis-cli prints it."""
+MAX_DEPTH: Final = 32
 _REJECTION: Final = re.compile(rf"({'|'.join(WRONG_SERVER_ERRORS)})\b")
 
 
@@ -40,6 +41,12 @@ class Redis(TcpProtocol):
         is_positive_count = response.text.isdigit() and response.text != "0"
         return is_positive_count or super().is_plain_acknowledgement(response)
 
+    def _escaped(self, request: str) -> str:
+        return in_words(request)
+
+    def _key_problem(self, template: str, key: str) -> str:
+        return words_problem(template, key)
+
     def _is_acknowledged(self, kind: Kind, response: Response) -> bool:
         """Redis returns null for a write whose condition failed."""
         return super()._is_acknowledged(kind, response) and (self.ok is not None or response.text != NIL)
@@ -47,11 +54,19 @@ class Redis(TcpProtocol):
 
 class _RedisCodec:
     def __init__(self) -> None:
-        self._unread = b""
+        self._unread = bytearray()
+        self._searched = 0
+        """The number of unread bytes that are known to have no line break."""
+        self._open_arrays: list[tuple[int, list[object]]] = []
+        """The length and the items so far of each array that has begun, from the outermost one."""
 
     @property
     def is_reusable(self) -> bool:
         return not self._unread
+
+    @property
+    def surplus(self) -> bytes:
+        return bytes(self._unread)
 
     def encode(self, request: str) -> bytes:
         has_quotes = '"' in request or "'" in request  # shlex takes a fifth of a second for a large value
@@ -61,36 +76,50 @@ class _RedisCodec:
     def decode(self, data: bytes) -> Response | None:
         """Add received bytes (empty at EOF). Return the response once it is complete, and None until then."""
         self._unread += data
-        stream = BytesIO(self._unread)
-        try:
-            reply = _reply(stream)
-        except EOFError:
-            return None
-        is_error = self._unread.startswith(b"-")
-        self._unread = stream.read()
-        if reply is None:
-            return Response(NIL)
-        return Response(reply if isinstance(reply, str) else json.dumps(reply), is_error=is_error)
-
-
-def _reply(stream: BytesIO) -> object:
-    """Parse a reply as a string, None or a list. Raise EOFError if it is incomplete, ValueError if malformed."""
-    line = stream.readline()
-    if not line.endswith(b"\n"):
-        raise EOFError
-    marker, rest = line[:1], text_of(line[1:])
-    # The markers: + simple string, - error, : integer, _ null, $ string with a length, * array. Length -1 is null.
-    if marker in b"+-:":
-        return rest
-    if marker == b"_" or (marker in b"$*" and rest == "-1"):
+        while (element := self._next_element()) is not None:
+            marker, content = element
+            if isinstance(content, int) and content:
+                if len(self._open_arrays) == MAX_DEPTH:
+                    raise ValueError("a Redis reply is nested too deeply")
+                self._open_arrays.append((content, []))
+                continue
+            reply: object = [] if content == 0 else content
+            while self._open_arrays:
+                length, items = self._open_arrays[-1]
+                items.append(reply)
+                if len(items) < length:
+                    break
+                reply = self._open_arrays.pop()[1]
+            else:
+                if isinstance(reply, str):
+                    return Response(reply, is_error=marker == b"-")
+                return Response(NIL if reply is None else json.dumps(reply))
         return None
-    if marker not in b"$*" or not re.fullmatch(r"[0-9]{1,10}", rest):
-        raise ValueError("invalid Redis reply")
-    if marker == b"*":
-        return [_reply(stream) for _ in range(int(rest))]
-    content, end = stream.read(int(rest)), stream.read(2)
-    if len(end) < 2:
-        raise EOFError
-    if end != b"\r\n":
-        raise ValueError("a Redis string has the wrong length")
-    return text_of(content)
+
+    def _next_element(self) -> tuple[bytes, str | int | None] | None:
+        """Consume a string, a null or an array's length, and return it with its marker. None if it is incomplete."""
+        end = self._unread.find(b"\n", self._searched) + 1
+        if not end:
+            self._searched = len(self._unread)
+            return None
+        self._searched = 0
+        marker, line = bytes(self._unread[:1]), text_of(self._unread[1:end])
+        content: str | int | None
+        # The markers: + simple string, - error, : integer, _ null, $ string with a length, * array. Length -1 is null.
+        if marker in b"+-:":
+            content = line
+        elif marker == b"_" or (marker in b"$*" and line == "-1"):
+            content = None
+        elif marker not in b"$*" or not re.fullmatch(r"[0-9]{1,10}", line):
+            raise ValueError("invalid Redis reply")
+        elif marker == b"*":
+            content = int(line)
+        else:
+            start, end = end, end + int(line) + 2
+            if len(self._unread) < end:
+                return None
+            if self._unread[end - 2 : end] != b"\r\n":
+                raise ValueError("a Redis string has the wrong length")
+            content = self._unread[start : end - 2].decode(errors="replace")  # Its length is exact, so spaces count.
+        del self._unread[:end]
+        return marker, content

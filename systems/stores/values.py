@@ -12,9 +12,13 @@ from typing import Final
 from splitbrain.errors import ContractError
 from splitbrain.histories.operation import Value
 
-STORED_VALUE: Final = re.compile(r"[0-9]+(_[0-9a-f]*)*")
+from ..large_values import PADDING_CHARACTERS, damaged
+
+STORED_VALUE: Final = re.compile(r"[0-9]++(_[0-9a-f]*+)*+")
 """The format of every stored value, including the result of appends."""
 _NUMBER: Final = re.compile(r"0|[1-9][0-9]{0,17}")  # At most 18 digits, which fit in 64 bits.
+_MAX_WRITE_CHARACTERS: Final = 2 * PADDING_CHARACTERS
+"""No single write is this long."""
 
 
 def to_store(value: Value) -> str:
@@ -26,4 +30,12 @@ def to_store(value: Value) -> str:
 
 
 def from_store(text: str) -> int | str:
-    return int(text) if _NUMBER.fullmatch(text) else text.replace("_", " ")
+    """Decode a value. Text that no client can have written never decodes to a written value, nor to a huge one."""
+    if _NUMBER.fullmatch(text):
+        return int(text)
+    if STORED_VALUE.fullmatch(text) and max(map(len, text.split("_"))) <= _MAX_WRITE_CHARACTERS:
+        return text.replace("_", " ")
+    if len(text) > _MAX_WRITE_CHARACTERS:
+        return damaged(text)
+    is_confusable = STORED_VALUE.fullmatch(text.replace(" ", "_"))  # "7 8 " is how "7_8_" is decoded.
+    return f"{text} (damaged)" if is_confusable else text

@@ -88,12 +88,15 @@ CLIENTS: dict[str, tuple[Any, dict[str, Any]]] = {
     "words/class": (WordsClient, {}),
     "sharded": (http(), {"missing": ("key not found", ""), "value": "{value}"}),
     "sharded/phrase": (http(missing="not found"), {"missing": (404, ""), "unknown": "shard", "value": "{value}"}),
-    "envelope": (http(ok=200), {"missing": (404, ""), "unknown": ("no quorum", "page not found"), "value": "{value}"}),
+    "envelope": (
+        http(ok='"success": true'),
+        {"missing": (404, ""), "unknown": ("no quorum", "page not found"), "value": "{value}"},
+    ),
     "queue": (
-        http(missing=500),
+        http(missing="such key"),
         {"ok": "stored", "missing": (500, "no such key", ""), "unknown": "no leader", "value": "{value}"},
     ),
-    "exit-codes": (command(ok=0, missing=1), {"ok": "stored", "missing": ("no such key", ""), "value": "{value}"}),
+    "exit-codes": (command(missing="such key"), {"ok": "stored", "missing": ("no such key", ""), "value": "{value}"}),
     "upsert": (http(), {"ok": re.compile("created"), "missing": (404, ""), "value": "{value}"}),
 }
 

@@ -378,8 +378,11 @@ class _Check(Struct, frozen=True):
     def _defer_to_recorded_verdict(self, result: CheckResult) -> CheckResult:
         """Use a stored run's own verdict if a model that was merely inferred does not accept its history.
 
-        That model may be wrong. For example, a user's `write` may add to a sum.
+        That model may be wrong. For example, a user's `write` may add to a sum. A violation may also rest on a
+        response of a declared store whose meaning the run left open.
         """
+        if result.record and "unclear-response" in result.record.doubts and not all(result.verdicts):
+            return replace(result, stage=_unknown(result.record.sentence))
         if self.run_dir is None or not result.choice.is_inferred or all(result.verdicts):
             return result
         if self.options.level is not None:  # The run's own checkers may have required a weaker level.

@@ -23,7 +23,6 @@ from .refused_moves import refused_move_caveats
 from .replica_reads import unread_servers
 from .run_metrics import RunMetrics, span_of
 from .unread_keys import unread_keys
-lazy from .responses.ambiguities import discarded_acknowledgement_caveat
 
 
 def caveats_of(run: RunMetrics, verdicts: Sequence[Verdict]) -> tuple[Caveat, ...]:
@@ -41,8 +40,6 @@ def caveats_of(run: RunMetrics, verdicts: Sequence[Verdict]) -> tuple[Caveat, ..
     texts["random-target"] = _random_targets(run)
     if parts := " and ".join(untested_parts(run.system)):
         texts["unfinished-lab"] = f"not tested: {parts}; once written, remove each from UNFINISHED in the declaration"
-    if exchanges := run.finished.summary.exchanges:
-        texts["discarded-acknowledgement"] = discarded_acknowledgement_caveat(exchanges)
     return (
         *(Caveat(code, text) for code, text in texts.items() if text),
         *(Caveat("unverified-writes", text) for text in caveats_in(verdicts)[:1]),

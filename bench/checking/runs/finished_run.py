@@ -71,6 +71,8 @@ class AmbiguousResponse:
     code: str
     sentence: str
     exchange: Exchange
+    explains_violation: bool = False
+    """Whether the recorded history is invalid, but only if the client has guessed this response's meaning right."""
 
 
 @dataclass(frozen=True)
@@ -84,8 +86,6 @@ class FinishedRun:
     interrupted: str = ""
     is_overloaded: bool = False  # whether overload ended the run, which makes it unknown instead of interrupted
     ambiguous_response: AmbiguousResponse | None = None
-    is_revised: bool = False
-    """Whether `history` has unknown outcomes where the journal has guessed ones (responses/review.py)."""
 
     @cached_property
     def files_read(self) -> tuple[str, ...]:

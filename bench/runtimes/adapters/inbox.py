@@ -4,7 +4,7 @@
 which servers the clients' requests reach.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 
 from splitbrain.histories.event import Invocation
 from splitbrain.nemesis.injection.injector import FaultInjector
@@ -16,6 +16,7 @@ from ..processes.clients.mailbox import Mailbox
 from ..processes.networks.round_trips import RoundTrips
 from ..processes.recorder import Recorder
 from ..processes.timers import Timers
+from .incomplete_reads import without_incomplete_read
 from .inferred_roles import InferredRoles
 from .served_requests import ServedRequests
 from .server import Server
@@ -40,11 +41,13 @@ class Inbox:
         mailbox: Mailbox[Posted],
         served: ServedRequests | None = None,
         roles: InferredRoles | None = None,
+        servers: Mapping[str, Server] = {},
     ) -> None:
         self.last_change = 0
         """When a server last changed its role or became ready, or an operation last failed."""
         self._served = served
         self._roles = roles
+        self._servers = servers
         self.keys: set[str] = set()
         """The keys of all operations so far."""
         self._timers = timers
@@ -54,11 +57,12 @@ class Inbox:
         self._trips = trips
         self._by_quorum = by_quorum
         self._mailbox = mailbox
-        self._pending_operations: dict[int, tuple[Client, Invocation]] = {}
+        self._pending_operations: dict[int, tuple[Client, Invocation, Mapping[str, int]]] = {}
 
     def record_invocation(self, client: Client, op: Invocation) -> None:
         """Record that a client has started an operation."""
-        self._pending_operations[op.operation] = client, op
+        start_counts = {name: server.start_count for name, server in self._servers.items()}
+        self._pending_operations[op.operation] = client, op, start_counts
         if op.key is not None:
             self.keys.add(str(op.key))
         self._injector.fire("invoke", op.f, client)
@@ -96,11 +100,13 @@ class Inbox:
         self._injector.fire("role", server.role, server)
 
     def _handle_completion(self, event: Completed) -> None:
-        self._reports.append(event)
         if event.operation not in self._pending_operations:
+            self._reports.append(event)
             return
 
-        client, op = self._pending_operations.pop(event.operation)
+        client, op, start_counts = self._pending_operations.pop(event.operation)
+        event = without_incomplete_read(event, self._servers, start_counts)
+        self._reports.append(event)
         is_ok = event.outcome == "ok"
         if not is_ok and event.error:
             self.last_change = self._timers.now

@@ -206,6 +206,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             backend.mailbox,
             self._served,
             InferredRoles(inference, self._servers, self._recorder) if self._infers_leader else None,
+            self._servers,
         )
         self._lab_hosts = LabHosts(backend, self._servers.values(), self._assertions, self._events, self._inbox.post)
         self._beyond_tolerance = test.beyond_tolerance  # Whether faults may exceed what the system tolerates.

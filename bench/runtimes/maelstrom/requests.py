@@ -10,6 +10,8 @@ Start at the table `REQUESTS` at the end, which drives both `request` and `parse
 `RequestKind(request builder, reply fields, output extractor)`. `op.f` is an operation's name, such as "read".
 """
 
+import re
+import zlib
 from collections.abc import Callable, Iterable, Mapping
 from itertools import zip_longest
 from typing import Any, NamedTuple
@@ -45,6 +47,7 @@ Source: Maelstrom's resources/errors.edn.
 """
 INDEFINITE_ERRORS: Mapping[int, str] = {0: "timeout", 13: "crash"}
 KEY_DOES_NOT_EXIST, PRECONDITION_FAILED = 20, 22
+FIRST_HASHED_KEY = 1 << 30
 NUMBERED_KEY_WORKLOADS = ("lin_kv", "maelstrom_kafka")
 """Workloads whose keys have names here and numbers in messages."""
 READS = frozenset({"ping", "read", "poll", "committed"})
@@ -153,9 +156,13 @@ def keys_in_messages(test: Test) -> Mapping[str, Value]:
 
 
 def _key_number(key: Value) -> int:
-    """Return Maelstrom's number for a register key: x, y, z, k3 become 0, 1, 2, 3."""
+    """Return Maelstrom's number for a key: x, y, z, k3 become 0, 1, 2, 3. Other names are hashed to 31 bits."""
     name = str(key)
-    return "xyz".index(name) if name in "xyz" else int(name[1:])
+    if name in ("x", "y", "z"):
+        return "xyz".index(name)
+    if re.fullmatch(r"k([3-9]|[1-9][0-9]{1,8})", name):
+        return int(name[1:])
+    return FIRST_HASHED_KEY + zlib.crc32(ascii(key).encode()) % FIRST_HASHED_KEY
 
 
 def _log_name(key: Value) -> str:
@@ -174,8 +181,13 @@ def _offsets(op: Invocation) -> dict[str, Any]:
 
 
 def _values_by_log(logs: Iterable[Value], by_log: Mapping[str, Any], default: Any) -> Value:
-    """Pair each requested log with its value in the reply, or with `default` if that is missing or empty."""
-    return history_value([[key, by_log.get(_log_name(key)) or default] for key in logs])
+    """Pair each requested log with its value in the reply, or with `default` if that is missing or empty.
+
+    Any other log with a value follows under its name in the reply, so that the checker reports it.
+    """
+    keys = {_log_name(key): key for key in logs}
+    requested = [[key, by_log.get(name) or default] for name, key in keys.items()]
+    return history_value(requested + [[name, value] for name, value in by_log.items() if name not in keys and value])
 
 
 def _cas_request(op: Invocation) -> Body:
@@ -206,12 +218,13 @@ def _transaction_mismatch(op: Invocation, reply: Body) -> str:
 def _is_same_step(requested: list[Any], returned: list[Any]) -> bool:
     """Compare two [function, key, value] steps, ignoring the value of a read."""
     is_read = requested[0] == "r"
-    return requested[:2] == returned[:2] if is_read else requested == returned
+    compared = slice(2 if is_read else None)
+    return canonical(history_value(requested[compared])) == canonical(history_value(returned[compared]))
 
 
 def _zero_read_as_null(step: list[Any]) -> list[Any]:
     """Treat a read of 0 as null. Go returns 0 for a missing register, and the workload never writes 0."""
-    return ["r", step[1], None] if step[0] == "r" and step[2] == 0 else step
+    return ["r", step[1], None] if step[0] == "r" and step[2] == 0 and step[2] is not False else step
 
 
 def _elements(items: list[Any] | None) -> tuple[Value, ...]:

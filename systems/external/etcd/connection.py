@@ -16,6 +16,7 @@ from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value
 
 from ...database import Refused, Site, Unknown, closed_on_error
+from ..stored_data import decoded, elements_of, only
 
 CLIENT_PORT = 2379
 ELEMENTS = "element/"
@@ -114,7 +115,7 @@ class Gateway:
 
     def _read(self, key: str) -> Value:
         response = self.ask("kv/range", {"key": to_base64(key), "serializable": self._serializable})
-        return next((json.loads(value) for value in _values(response)), None)
+        return only(map(decoded, _values(response)))
 
     def _add(self, put: dict[str, str]) -> None:
         """Add an element. A guarded put first compares every element, so it is slow to apply, as under heavy load."""
@@ -128,7 +129,7 @@ class Gateway:
     def _elements(self) -> Value:
         key_range = _key_range(self._prefix + ELEMENTS)
         response = self.ask("kv/range", {**key_range, "serializable": self._serializable})
-        return tuple(int(value) for value in _values(response))
+        return elements_of(_values(response))
 
     def _compare_and_set(self, key: str, old: Value, new: Value) -> bool:
         absent = {"target": "VERSION", "version": "0"}  # etcd gives a missing key the version 0.
@@ -149,5 +150,6 @@ def to_base64(text: str) -> str:
     return base64.b64encode(text.encode()).decode()
 
 
-def _values(response: dict[str, Any]) -> Iterable[str]:
-    return (base64.b64decode(row["value"]).decode() for row in response.get("kvs", ()))
+def _values(response: dict[str, Any]) -> Iterable[bytes]:
+    """etcd omits an empty value."""
+    return (base64.b64decode(row.get("value", "")) for row in response.get("kvs", ()))

@@ -14,6 +14,7 @@ from contextlib import suppress
 from splitbrain.histories.operation import Value
 
 from ...database import Connection, Refused, Site, Unknown
+from ..stored_data import decoded
 from ..watches.watcher import Change, Watcher
 from .connection import Gateway, to_base64
 from .server import Etcd
@@ -59,7 +60,7 @@ def _changes(line: bytes) -> Iterator[Change | int]:
     result = json.loads(line).get("result", {"canceled": True})  # A line without a result is an error.
     for event in result.get("events", ()):
         row = event["kv"]
-        value = None if event.get("type") == "DELETE" else json.loads(base64.b64decode(row["value"]))
+        value = None if event.get("type") == "DELETE" else decoded(base64.b64decode(row.get("value", "")))
         yield int(row["mod_revision"]), base64.b64decode(row["key"]).decode(), value
     if "compact_revision" in result:
         yield int(result["compact_revision"])

@@ -10,11 +10,11 @@ import pymysql
 
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value
-from splitbrain.histories.value import to_value
 
 from ...database import Refused, Site, Unknown
 from ..drivers import is_strict
 from ..sql import SqlClient, row_name, transaction
+from ..stored_data import decoded, flag_of, only
 from .session import Rows, Session
 
 DATABASE = "splitbrain"
@@ -66,7 +66,7 @@ class Client(SqlClient):
     def _execute(self, statement: str, *arguments: object) -> Rows:
         return self._session.ask(statement, *arguments)
 
-    def _compare_and_set(self, row: str, old: Value, new: Value) -> bool:
+    def _compare_and_set(self, row: str, old: Value, new: Value) -> Value:
         if old is None:  # The key must be absent.
             return self._changes(f"insert ignore into {self._tables}registers values (%s, %s)", row, json.dumps(new))
         update = f"update {self._tables}registers set value = %s where name = %s and value = %s"
@@ -76,22 +76,21 @@ class Client(SqlClient):
         """Run one step: "r", "w", "append", "delete", or "scan", whose key is the range (start, exclusive end)."""
         if f == "scan" and isinstance(key, tuple):
             scan = f"select name, value from {self._tables}registers where name >= %s and name < %s order by name"
-            return tuple((int(name), json.loads(held)) for name, held in self._session.ask(scan, *map(row_name, key)))
+            return tuple((int(name), decoded(held)) for name, held in self._session.ask(scan, *map(row_name, key)))
         if f == "delete":
-            self._session.ask(f"delete from {self._tables}registers where name = %s", row_name(key))
-            return self._session.affected == 1
+            return self._changes(f"delete from {self._tables}registers where name = %s", row_name(key))
         if f == "r":
             rows = self._session.ask(f"select value from {self._tables}registers where name = %s", row_name(key))
-            return to_value(json.loads(rows[0][0])) if rows else None
+            return only(decoded(held) for (held,) in rows)
         new = "json_merge_preserve(value, values(value))" if f == "append" else "values(value)"
         insert = f"insert into {self._tables}registers values (%s, %s) on duplicate key update value = {new}"
         self._session.ask(insert, row_name(key), json.dumps([value] if f == "append" else value))
         return value
 
-    def _changes(self, statement: str, *arguments: str) -> bool:
+    def _changes(self, statement: str, *arguments: str) -> Value:
         """Run a statement and return whether it matched a row."""
         self._session.ask(statement, *arguments)
-        return self._session.affected == 1
+        return flag_of(self._session.affected)
 
     def _transaction(self) -> AbstractContextManager[None]:
         return transaction(self._session.control, pymysql.Error, _describe_error)

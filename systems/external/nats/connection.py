@@ -11,6 +11,8 @@ from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value
 
 from ...database import Refused, Site, Unknown
+from ...large_values import damaged
+from ..stored_data import decoded, elements_of, key_name
 from .session import Session
 
 CLIENT_PORT = 4222
@@ -64,7 +66,7 @@ class Bucket(Session):
         return self.run(self._carry_out(op))
 
     async def _carry_out(self, op: Invocation) -> Value:
-        key = f"register.{op.key}"
+        key = f"register.{key_name(op.key)}"
         match op.f, op.input:
             case "read", _ if op.key is None:  # The `set` workload reads its whole set.
                 return await self._elements()
@@ -95,19 +97,21 @@ class Bucket(Session):
             if not self._direct and getattr(error.__context__, "err_code", None) != NO_MESSAGE:
                 raise Unknown(str(error.__context__ or error)) from None
             return None, 0
-        text, _, _ = (entry.value or b"null").partition(b"\n")
-        return json.loads(text), entry.revision or 0
+        data = entry.value or b""
+        value = decoded(data.partition(b"\n")[0])
+        is_intact = data == self._encode(value)  # This covers the padding too.
+        return value if is_intact else damaged(data.decode(errors="replace")), entry.revision or 0
 
     async def _elements(self) -> Value:
         """Read the set page by page. The driver's `stream_info` would return only the first page of subjects."""
-        elements: list[int] = []
+        elements: list[str] = []
         while True:
             page = {"subjects_filter": f"{self._subjects}element.>", "offset": len(elements)}
             response = await self.stream_info(self.stream, page)
             subjects = response["state"].get("subjects") or {}
-            elements += (int(subject.rpartition(".")[2]) for subject in subjects)
+            elements += (subject.rpartition(".")[2] for subject in subjects)
             if not subjects or len(elements) >= response.get("total", 0):
-                return tuple(sorted(elements))
+                return elements_of(elements)
 
     async def _compare_and_set(self, key: str, old: Value, new: Value) -> bool:
         """Write only if the key still has the revision at which this client saw `old`, now or earlier."""

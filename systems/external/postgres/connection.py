@@ -10,11 +10,11 @@ import psycopg
 
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value
-from splitbrain.histories.value import to_value
 
 from ...database import Refused, Site, Unknown, closed_on_error
 from ..drivers import error_summary, is_strict, os_errors
 from ..sql import SqlClient, row_name, transaction
+from ..stored_data import decoded, flag_of, only
 from .session import Row, default_session, find_primary, session
 
 ISOLATION = {
@@ -69,23 +69,24 @@ class Client(SqlClient):
     def _execute(self, statement: str, *arguments: object) -> psycopg.Cursor[Row]:
         return self._ask(statement, arguments or None)
 
-    def _compare_and_set(self, row: str, old: Value, new: Value) -> bool:
+    def _compare_and_set(self, row: str, old: Value, new: Value) -> Value:
         if old is None:  # The key must be absent.
             insert = f"insert into {self._schema}.registers values (%s, %s) on conflict (key) do nothing"
-            return self._execute(insert, row, json.dumps(new)).rowcount == 1
+            return flag_of(self._execute(insert, row, json.dumps(new)).rowcount)
         update = f"update {self._schema}.registers set value = %s where key = %s and value = %s"
-        return self._execute(update, json.dumps(new), row, json.dumps(old)).rowcount == 1
+        return flag_of(self._execute(update, json.dumps(new), row, json.dumps(old)).rowcount)
 
     def _step(self, f: str, key: Value, value: Value) -> Value:
         """Run one step: "r", "w", "append", "delete", or "scan", whose key is the range (start, exclusive end)."""
         if f == "scan" and isinstance(key, tuple):
             scan = f"select key, value from {self._schema}.registers where key >= %s and key < %s order by key"
-            return tuple((int(name), json.loads(held)) for name, held in self._ask(scan, [*map(row_name, key)]))
+            return tuple((int(name), decoded(held)) for name, held in self._ask(scan, [*map(row_name, key)]))
         if f == "delete":
-            return self._ask(f"delete from {self._schema}.registers where key = %s", (row_name(key),)).rowcount == 1
+            deleted = self._ask(f"delete from {self._schema}.registers where key = %s", (row_name(key),))
+            return flag_of(deleted.rowcount)
         if f == "r":
-            row = self._ask(f"select value from {self._schema}.registers where key = %s", (row_name(key),)).fetchone()
-            return to_value(json.loads(row[0])) if row else None
+            rows = self._ask(f"select value from {self._schema}.registers where key = %s", (row_name(key),))
+            return only(decoded(held) for (held,) in rows)
         new = "(registers.value::jsonb || excluded.value::jsonb)::text" if f == "append" else "excluded.value"
         insert = f"insert into {self._schema}.registers values (%s, %s) on conflict (key) do update set value = {new}"
         self._ask(insert, (row_name(key), json.dumps([value] if f == "append" else value)))

@@ -5,6 +5,7 @@ from splitbrain.histories.operation import Value
 
 from ...database import Refused, Site, closed_on_error
 from ..drivers import is_strict
+from ..stored_data import decoded
 from .channel import Channel
 
 PORT = 5672
@@ -44,9 +45,9 @@ class Client:
             case _:
                 raise Refused(f"RabbitMQ is not asked to {op.f}")
 
-    def _take(self, limit: int | None) -> tuple[int, ...]:
+    def _take(self, limit: int | None) -> tuple[Value, ...]:
         """Dequeue up to `limit` elements, or all of them if it is None."""
-        taken: list[int] = []
+        taken: list[Value] = []
         try:
             channel = self._open()
             while limit is None or len(taken) < limit:
@@ -54,7 +55,7 @@ class Client:
                 if message is None:
                     break
                 tag, body = message
-                taken.append(int(body))
+                taken.append(decoded(body))
         except OSError as error:
             self.close()
             raise Refused(f"nothing taken: {error}") from None

@@ -16,6 +16,7 @@ from splitbrain.histories.operation import Value
 from ...database import Refused, Site, Unknown
 from ...redis_errors import is_definite
 from ..drivers import error_summary, is_strict, os_errors, server_at
+from ..stored_data import decoded, elements_of, flag_of
 from .link import Link, open_driver, sentinel_driver
 
 PORT = 6379
@@ -67,16 +68,15 @@ class Client:
         key = key_of(self._site, ELEMENTS if op.key is None else str(op.key))
         match op.f, op.input:
             case "read", _ if op.key is None:  # The `set` workload reads its whole set.
-                return tuple(sorted(map(int, self._ask("smembers", key))))
+                return elements_of(self._ask("smembers", key))
             case "read", _:
-                stored: Value = json.loads(self._ask("get", key) or "null")
-                return stored
+                return decoded(self._ask("get", key))
             case "write", value:
                 self._change("set", key, json.dumps(value))
                 return None
             case "cas", (old, new):
                 expected = "" if old is None else json.dumps(old)  # The script reads a missing key as "".
-                return bool(self._change("eval", COMPARE_AND_SET, 1, key, expected, json.dumps(new)))
+                return flag_of(self._change("eval", COMPARE_AND_SET, 1, key, expected, json.dumps(new)))
             case "add", element:
                 self._change("sadd", key, str(element))
                 return None

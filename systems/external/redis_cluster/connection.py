@@ -21,6 +21,7 @@ from splitbrain.histories.operation import Value
 from ...database import Refused, Site, Unknown
 from ..drivers import is_strict, os_errors, server_at
 from ..redis.connection import COMPARE_AND_SET, ELEMENTS, error_text, had_no_effect, key_of
+from ..stored_data import decoded, elements_of, flag_of
 
 ERRORS: Final = (RedisError, RedisClusterException)
 COMMANDS: Final = ("GET", "SMEMBERS", "SET", "EVAL", "SADD")
@@ -71,16 +72,15 @@ class Client:
     def _carry_out(self, op: Invocation, key: str) -> Value:
         match op.f, op.input:
             case "read", _ if op.key is None:  # The `set` workload reads its whole set.
-                return tuple(sorted(map(int, self._link.smembers(key))))
+                return elements_of(self._link.smembers(key))
             case "read", _:
-                stored: Value = json.loads(self._link.get(key) or "null")
-                return stored
+                return decoded(self._link.get(key))
             case "write", value:
                 self._link.set(key, json.dumps(value))
                 return None
             case "cas", (old, new):
                 expected = "" if old is None else json.dumps(old)  # The script reads a missing key as "".
-                return bool(self._link.eval(COMPARE_AND_SET, 1, key, expected, json.dumps(new)))
+                return flag_of(self._link.eval(COMPARE_AND_SET, 1, key, expected, json.dumps(new)))
             case "add", element:
                 self._link.sadd(key, str(element))
                 return None

@@ -13,10 +13,10 @@ from botocore.exceptions import BotoCoreError, ClientError, ConnectTimeoutError,
 
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value
-from splitbrain.histories.value import to_value
 
 from ...database import Refused, Site, Unknown
 from ..drivers import is_strict
+from ..stored_data import decoded, elements_of, key_name
 from .link import bucket, create_client, error_code, error_message
 
 type S3Response = Mapping[str, Any]
@@ -47,12 +47,12 @@ class Client:
         self._link.close()
 
     def invoke(self, op: Invocation) -> Value:
-        key = f"{self._prefix}{ELEMENTS if op.key is None else op.key}"
+        key = f"{self._prefix}{ELEMENTS if op.key is None else key_name(op.key)}"
         match op.f, op.input:
             case "get", _:  # From here to "delete-if": the `objects` workload, in which `expected` is an ETag.
                 content, tag = self._get(key)
                 # The tag is None for a missing object, and "" if the server sent no ETag.
-                return None if tag is None else (to_value(content), tag or None)
+                return None if tag is None else (content, tag or None)
             case "put", content:
                 return self._put(key, content)
             case "create", content:
@@ -66,7 +66,7 @@ class Client:
             case "read", _ if op.key is None:  # The `set` workload reads its whole set.
                 return self._elements(key)
             case "read", _:
-                return to_value(self._get(key)[0])
+                return self._get(key)[0]
             case "write", value:
                 self._put(key, value)
                 return None
@@ -86,7 +86,7 @@ class Client:
         if old is None:
             return self._put(key, new, IfNoneMatch="*") is not False
         value, tag = self._get(key)
-        if to_value(value) != old:
+        if value != old:
             md5_tag = hashlib.md5(_body(old), usedforsecurity=False).hexdigest()
             return self._put(key, new, IfMatch=f'"{md5_tag}"') is not False
         if self._put(key, new, IfMatch=f'"{tag}"') is False:
@@ -99,9 +99,9 @@ class Client:
             names = [each["Key"].removeprefix(folder) for page in pages for each in page.get("Contents", ())]
         except (BotoCoreError, ClientError) as error:
             raise Refused(error_message(error)) from None
-        return tuple(sorted(map(int, filter(None, names))))  # An empty name is the folder itself.
+        return elements_of(filter(None, names))  # An empty name is the folder itself.
 
-    def _get(self, key: str) -> tuple[Any, str | None]:
+    def _get(self, key: str) -> tuple[Value, str | None]:
         """Return the object's value and ETag, or (None, None) if it does not exist."""
         try:
             response = self._link.get_object(Bucket=self._bucket, Key=key)
@@ -110,11 +110,7 @@ class Client:
             if error_code(error) == "NoSuchKey":
                 return None, None
             raise Refused(error_message(error)) from None
-        try:
-            return json.loads(body), _etag(response)
-        except ValueError:
-            # No client wrote this, and the checker will report it.
-            return body.decode(errors="replace"), _etag(response)
+        return decoded(body), _etag(response)
 
     def _put(self, key: str, value: object, **condition: str) -> Value:
         """Write the object. Return its ETag (None if the server sends none), or False if the condition failed."""

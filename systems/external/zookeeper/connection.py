@@ -12,6 +12,7 @@ from splitbrain.histories.operation import Value
 
 from ...database import Refused, Site
 from ..drivers import is_strict
+from ..stored_data import decoded, elements_of, key_name
 from .session import Session
 
 PORT = 2181
@@ -43,7 +44,7 @@ class Client:
         self._session.close()
 
     def invoke(self, op: Invocation) -> Value:
-        path = f"{self._root}{REGISTERS}/{op.key}"
+        path = f"{self._root}{REGISTERS}/{key_name(op.key)}"
         match op.f, op.input:
             case "read", _ if op.key is None:  # The `set` workload reads its whole set.
                 return self._elements()
@@ -72,7 +73,7 @@ class Client:
 
     def _elements(self) -> Value:
         self._catch_up(self._root + ELEMENTS)
-        return tuple(sorted(map(int, self._session.ask("get_children", self._root + ELEMENTS))))
+        return elements_of(self._session.ask("get_children", self._root + ELEMENTS))
 
     def _value(self, path: str) -> tuple[Value, int]:
         """Return a znode's value and version, or (None, -1) if it does not exist."""
@@ -81,7 +82,7 @@ class Client:
             data, stat = self._session.ask("get", path)
         except NoNodeError:
             return None, -1
-        return json.loads(data), stat.version
+        return decoded(data or b""), stat.version
 
     def _write(self, path: str, data: bytes) -> None:
         """Set or create a znode. Operations never delete one, so `set` works after a lost race to create it."""

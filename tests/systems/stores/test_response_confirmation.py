@@ -17,17 +17,14 @@ from splitbrain import (
     Completion,
     History,
     Invocation,
-    NemesisEvent,
     Refused,
-    Test,
     Unknown,
-    check,
     kv,
     linearizable,
 )
 from splitbrain.bench.checking.runs.finished_run import FinishedRun
 from splitbrain.bench.checking.runs.responses.ambiguities import describe_unrecognized_reads
-from splitbrain.bench.checking.runs.responses.confirmation import contested_guesses, unconfirmed_guesses
+from splitbrain.bench.checking.runs.responses.confirmation import unconfirmed_guesses
 from splitbrain.bench.checking.runs.responses.review import review_responses
 from splitbrain.bench.checking.runs.responses.suggestions import pattern_for
 from splitbrain.systems.stores.exchange import Exchange
@@ -59,22 +56,12 @@ class Link:
         pass
 
 
-def history_of(steps: Iterable[tuple[str, str, Any, Any, Any]], faults_at: int = 1000) -> History:
-    events: list[Any] = [NemesisEvent(what="start", time=faults_at)]
+def history_of(steps: Iterable[tuple[str, str, Any, Any, Any]]) -> History:
+    events: list[Any] = []
     for index, (f, key, given, output, outcome) in enumerate(steps):
         events.append(Invocation(operation=index, process=index, f=f, key=key, input=given, time=index))
         events.append(Completion(operation=index, process=index, outcome=outcome, output=output, time=index))
     return History.from_events(events)
-
-
-def test_a_write_that_was_retried_after_an_ambiguous_rejection_may_be_applied_twice() -> None:
-    history = history_of([("append", "x", "7 ", None, "ok"), ("get", "x", None, "7 7 ", "ok")])
-    request = {"operation": 0, "kind": "append", "key": "x", "server": "n1", "request": "append x 7_", "value": "7_"}
-    rejection = Exchange(text="OK follower", meaning="not_leader", certainty="ambiguous", **request)
-    played = FinishedRun(history, SimpleNamespace(exchanges=[rejection]), (), None)
-    revised = review_responses(played, Test("raft", seed=1), [linearizable(kv())], Budget())
-    assert revised.ambiguous_response.exchange == rejection
-    assert check(history, "kv").grade == "invalid" != check(revised.history, "kv").grade
 
 
 def test_a_mismatch_is_confirmed_by_a_comparison_that_had_to_fail() -> None:
@@ -90,8 +77,7 @@ def test_a_mismatch_is_confirmed_by_a_comparison_that_had_to_fail() -> None:
 @pytest.mark.parametrize("style", TCP_STYLES)
 def test_a_declined_request_is_never_confirmed(style: str, share: float) -> None:
     adapter = declared(style, "correct", 0).database
-    seeds, runs_with_doubted_success = range(round(100 * share)), 0
-    for seed in seeds:
+    for seed in range(round(100 * share)):
         link, random = Link(style, seed), Random(-seed - 1)
         client = adapter.connect(site_of(dial=lambda *_, link=link: link, addresses={"n1": "127.0.0.1"}))
         requests = [("read", "k3")] * 7 + [(random.choice(("read", "write")), random.choice("xyz")) for _ in range(60)]
@@ -103,32 +89,31 @@ def test_a_declined_request_is_never_confirmed(style: str, share: float) -> None
                 result = client.invoke(op), "ok"
             steps.append((f, key, op.input, *result))
             exchanges += client.store_exchanges
-        history = history_of(steps, faults_at=random.choice((20, 1000)))
+        history = history_of(steps)
         unconfirmed = {each.operation for each in unconfirmed_guesses(history, exchanges)}
         mistaken = {each.index for each in history if each.outcome == "ok" and link.declined[each.index]}
         assert mistaken <= unconfirmed, seed
-        runs_with_doubted_success += len(unconfirmed - mistaken) > 3  # The first write of a key may be unconfirmed.
-    assert runs_with_doubted_success <= len(seeds) / 20
 
 
 @pytest.mark.parametrize(
     ("texts", "unconfirmed"),
     [
         (["term 1"] * 4 + ["term 2"] * 2, []),
-        (["code 1"] * 4 + ["code 2", "code 1"], [4]),
+        (["code 1"] * 4 + ["code 2", "code 1"], [*range(6)]),
         ([f"index {number} at n{number % 2}" for number in range(6)], []),
-        ([f"index {number}" for number in (1, 2, 3, 4, 5, 6, 0, -1, 7)], [6, 7]),
-        (["done"] * 4 + ["", "leadership lost"], [4, 5]),
-        (["done"] * 4 + ["leadership lost"] * 20, [*range(4, 24)]),
+        ([f"index {number}" for number in (1, 2, 3, 4, 5, 6, 0, -1, 7)], [*range(9)]),
+        (["created"] + ["updated"] * 4, [0]),
+        (["done"] * 20 + [""], [*range(21)]),
+        (["done"] * 4 + ["leadership lost"] * 20, [*range(24)]),
     ],
 )
-def test_reading_a_write_back_confirms_only_the_usual_form(texts: list[str], unconfirmed: list[int]) -> None:
+def test_reading_a_write_back_confirms_its_form_only_without_a_rival(texts: list[str], unconfirmed: list[int]) -> None:
     steps, exchanges = [], []
     for value, text in enumerate(texts, 100):
         request = {"kind": "write", "key": "x", "server": "n1", "request": "", "value": str(value)}
         exchanges.append(Exchange(operation=len(steps), text=text, meaning="ok", certainty="guess", **request))
         steps += [("write", "x", value, None, "ok"), ("read", "x", None, value, "ok")]
-    guesses = unconfirmed_guesses(history_of(steps, faults_at=7), exchanges)
+    guesses = unconfirmed_guesses(history_of(steps), exchanges)
     assert [each.operation // 2 for each in guesses] == unconfirmed
 
 
@@ -145,8 +130,8 @@ def test_an_error_is_not_confirmed_by_being_the_majority(error: str, is_blamed: 
         exchanges.append(write_with(text, value, len(steps)))
         steps += [("put", "x", str(value), None, "ok"), ("get", "x", None, str(stored), "ok")]
     played = FinishedRun(history_of(steps), SimpleNamespace(exchanges=exchanges), (), None)
-    revised = review_responses(played, Test("raft", seed=1), [linearizable(kv())], Budget())
-    assert (check(revised.history, "kv").grade == "invalid") == is_blamed == (revised.ambiguous_response is None)
+    question = review_responses(played, len(steps), [linearizable(kv())], Budget()).ambiguous_response
+    assert (question is None) if is_blamed else question.explains_violation
 
 
 @pytest.mark.parametrize(
@@ -180,5 +165,5 @@ def test_two_forms_of_a_missing_key_contest_each_other() -> None:
     request = {"kind": "read", "key": "x", "server": "n1", "request": "", "meaning": "missing", "certainty": "guess"}
     exchanges = [Exchange(operation=index, text=text, **request) for index, text in enumerate(texts)]
     history = history_of([("read", "x", None, None, "ok")] * 3)
-    assert contested_guesses(history, exchanges) == exchanges
-    assert contested_guesses(history, exchanges[:1]) == []
+    assert unconfirmed_guesses(history, exchanges) == exchanges
+    assert unconfirmed_guesses(history, exchanges[:1]) == []

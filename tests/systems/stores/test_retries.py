@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 from retrying_store import PLAIN, RETRYING
+from scripted_runs import execute, verdict_of
 from store_clients import Client, Servers, site_of
 from traced import needs_tracer
 
@@ -72,6 +73,17 @@ def test_requests_that_are_sent_once(protocol: Lines, operation: Any, response: 
 @pytest.mark.parametrize(("response", "expected"), [(OK, True), (NO, Unknown)])
 def test_a_mismatch_does_not_show_that_an_earlier_attempt_failed(response: bytes, expected: object) -> None:
     assert scripted(Servers(n1=[CLOSED], n2=[response]))("cas", (6, 7)) is expected
+
+
+@pytest.mark.parametrize(
+    ("before", "response", "after", "verdict"),
+    [(5, NO, 5, "valid"), (6, NO, 7, "ambiguous-response"), (6, OK, 7, "valid"), (6, OK, 6, "invalid")],
+)
+def test_a_retry_must_not_deny_an_applied_cas(before: int, response: bytes, after: int, verdict: str) -> None:
+    servers = Servers(n1=[OK, CLOSED, b"%d\n" % after], n2=[response])
+    connection = scripted(servers, replace(SCRIPTED, value=None)).connection
+    requests = [("write", "x", before), ("cas", "x", (6, 7)), ("read", "x")]
+    assert verdict_of([execute(connection, index, *request) for index, request in enumerate(requests)]) == verdict
 
 
 def test_retries_end_at_a_server_that_never_knows_the_outcome() -> None:

@@ -1,4 +1,4 @@
-"""A status does not override its body, and a word in a body does not silently override the status."""
+"""Only a declared status overrides its body, and a word in a body does not silently override the status."""
 
 import re
 from http.server import DEFAULT_ERROR_MESSAGE
@@ -41,13 +41,13 @@ def error_page(message: str) -> str:
         ("read", 500, "missing"),
     ],
 )
-def test_a_status_is_certain_only_with_an_empty_or_declared_body(f: str, status: int, meaning: str) -> None:
+def test_a_status_that_is_declared_is_certain_with_any_body(f: str, status: int, meaning: str) -> None:
     exchanges = [exchange_of(f, f"{status} {body}", **{meaning: (status, "known")}) for body in ("", "known", "new")]
     assert {exchange.meaning for exchange in exchanges} == {meaning}
-    assert [exchange.certainty for exchange in exchanges] == ["certain", "certain", "guess"]
+    assert [exchange.certainty for exchange in exchanges] == ["certain"] * 3
 
 
-@pytest.mark.parametrize(("f", "response"), [("write", "201 queued"), ("cas", "409 deposed"), ("read", "404 no route")])
+@pytest.mark.parametrize(("f", "response"), [("write", "201 queued"), ("read", "404 no route")])
 def test_a_conventional_status_with_a_body_is_a_guess(f: str, response: str) -> None:
     assert exchange_of(f, response).certainty == "guess"
 
@@ -67,7 +67,7 @@ def test_only_an_undeclared_success_is_a_discarded_acknowledgement(
     response: str, patterns: dict[str, Any], is_discarded: bool
 ) -> None:
     exchange = exchange_of("write", response, **patterns)
-    assert (exchange.meaning, exchange.is_discarded_acknowledgement) == ("unknown", is_discarded)
+    assert (exchange.meaning, exchange.ambiguity == "error-word") == ("unknown", is_discarded)
 
 
 def test_an_html_error_is_quoted_and_declared_by_its_message() -> None:

@@ -12,7 +12,7 @@ from styled_server import BEHAVIORS
 from styled_stores import CLIENTS, declared
 from traced import needs_tracer
 
-from splitbrain import SECOND, Fault, RunRecord, RunResult, System, UsageError, check, run, verify
+from splitbrain import SECOND, Fault, History, RunRecord, RunResult, System, UsageError, check, load, run, verify
 from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.bench.campaign.grouping.tally import Tally
 
@@ -61,18 +61,22 @@ def test_a_question_is_stored_and_fails_a_test_suite(register_system: Name, tmp_
     result = run(system, tmp_path / "run", seed=1, **FAULT_FREE | {"operations": 200})
     assert result.record.reason_code == "ambiguous-response"
     assert [(each.status, each.text) for each in result.record.responses] == [(503, "leader not found")]
-    assert check(tmp_path / "run").grade == "unknown"
+    assert check(tmp_path / "run").grade == check(tmp_path / "run", "register").grade == "unknown"
+    # The stored history has the doubtful read as it was recorded.
+    stored = load(tmp_path / "run")
+    assert stored.operations[result.record.responses[0].operation].outcome == "ok"
+    assert check(History.from_events(stored.events()), "register").grade == "invalid"
     with pytest.raises(AssertionError, match="unknown='leader not found'"):
         verify(result.test, runs_dir=tmp_path)
 
 
 @pytest.mark.long
-def test_a_discarded_acknowledgement_is_a_caveat_unless_the_verdict_depends_on_it(register_system: Name) -> None:
+def test_a_discarded_acknowledgement_is_a_question_only_if_the_verdict_depends_on_it(register_system: Name) -> None:
     def record_of(behavior: str) -> RunRecord:
         system = declared("envelope", behavior, 1, ok=None, unknown="page not found")
         return run(register_system(system), seed=1, clients=1, **FAULT_FREE | {"operations": 300}).record
 
-    assert [caveat.code for caveat in record_of("applies-declined").caveats] == ["discarded-acknowledgement"]
+    assert record_of("applies-declined").grade == "valid"
     assert record_of("correct").reason_code == "ambiguous-response"
 
 
@@ -96,7 +100,7 @@ def test_the_warm_up_waits_for_a_store_with_stale_reads(register_system: Name) -
 
 def test_a_counterexample_has_its_raw_responses_and_no_guess(register_system: Name) -> None:
     # The phrase NOT_FOUND would also match SHARD_NOT_FOUND, and the run cannot tell which of the two is the error.
-    system = declared("constants", "drops-writes", 1, missing="KEY_NOT_FOUND")
+    system = declared("constants", "drops-writes", 1, ok="PUT_SUCCESS", missing="KEY_NOT_FOUND")
     result: RunResult = run(register_system(system), seed=1, clients=1, **FAULT_FREE)
     assert result.grade == "invalid"
     assert {each.text.split()[0] for each in result.record.responses} == {"PUT_SUCCESS", "KEY_NOT_FOUND"}

@@ -7,13 +7,13 @@ An `Exchange` is a request with its raw response. Its `meaning` is the client ar
 `missing`, and its `value` is the value that was written or read. `exchanges` covers the whole run.
 """
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from http import HTTPStatus
 from typing import Final
 
 from splitbrain.reports.counterexample.responses import response_text
 from splitbrain.reports.formatting.text import pluralize
-from splitbrain.systems.stores.exchange import Exchange
+from splitbrain.systems.stores.exchange import Ambiguity, Exchange
 from splitbrain.systems.stores.responses import is_readable, quoted
 
 from ..finished_run import AmbiguousResponse
@@ -25,46 +25,62 @@ CLAIMS: Final = {
     "value": "it contains the stored value",
     "missing": "the key is missing",
     "mismatch": "the comparison failed",
-    "not_leader": "the request had no effect",
+}
+# How to declare the text that came with a read's value.
+EXTRA_TEXT_ADVICE: Final[Mapping[Ambiguity | None, str]] = {
+    "extra-text": "pass a `value` function, or an expression that matches all of it, such as "
+    're.compile(r"^VALUE (\\S+) rev=\\d+$")',
+    "padding": "pass a `value` function",
+    "surplus": "declare where a response ends: with `until` for Lines, or with the right length for HTTP and Redis",
 }
 
 
 def describe_guess(guess: Exchange, exchanges: Sequence[Exchange]) -> AmbiguousResponse:
     """Tell the user how to confirm or deny a guessed meaning on which a violation depends."""
-    pattern = pattern_for(guess, exchanges)
+    pattern = str(guess.status) if guess.status == HTTPStatus.ACCEPTED else pattern_for(guess, exchanges)
     if guess.meaning == "value":
         confirmation = "pass a `value` phrase that covers the whole response"
     # The response matched both `missing` and `value`.
     elif guess.meaning == "missing" and guess.value:
         confirmation = "pass a `value` that does not match it"
     else:
-        # With 202 Accepted or a server error, a match on the text alone would remain uncertain.
-        needs_status = guess.status == HTTPStatus.ACCEPTED or (guess.status or 0) >= HTTPStatus.INTERNAL_SERVER_ERROR
-        patterns = f"{guess.status} and {pattern}" if needs_status or guess.by_status else pattern
-        confirmation = f"list {patterns} in `{guess.meaning}`, with any other response that means this"
+        confirmation = f"list {pattern} in `{guess.meaning}`, with any other response that means this"
 
-    denial = f"pass unknown={guess.status if guess.status == HTTPStatus.ACCEPTED and not guess.by_status else pattern}"
+    denial = f"pass unknown={pattern}"
     if guess.meaning == "ok" and not guess.text:
         denial = "pass the usual response as `ok`"
     sentence = (
         f"a violation depends on an ambiguous response: {_described(guess)}. "
         f"If {CLAIMS[guess.meaning]}, {confirmation}; otherwise {denial}"
     )
-    return AmbiguousResponse("ambiguous-response", sentence, guess)
+    return AmbiguousResponse("ambiguous-response", sentence, guess, explains_violation=True)
 
 
-def describe_discarded_acknowledgement(write: Exchange, exchanges: Sequence[Exchange]) -> AmbiguousResponse:
-    """Describe a response that was taken for an error, but would change the verdict as an acknowledgement."""
-    sentence = f"the verdict depends on an ambiguous response: {_with_write_advice(write, exchanges)}"
+def describe_open_outcome(write: Exchange, exchanges: Sequence[Exchange]) -> AmbiguousResponse:
+    """Describe a response that left an outcome unknown, but would change the verdict as a result."""
+    if write.ambiguity == "retried-mismatch":
+        advice = (
+            "That was a retry, and the history is invalid if the comparison really failed. With retry=True, the "
+            "store must repeat its first response to a duplicate: fix that, or pass retry=False"
+        )
+    else:
+        pattern = pattern_for(write, exchanges)
+        advice = (
+            f"If {CLAIMS['ok']}, list {pattern} in `ok`, with any other response that means this; "
+            f"otherwise pass unknown={pattern}"
+        )
+    sentence = f"the verdict depends on an ambiguous response: {_described(write)}. {advice}"
     return AmbiguousResponse("ambiguous-response", sentence, write)
 
 
-def discarded_acknowledgement_caveat(exchanges: Sequence[Exchange]) -> str:
-    """Return the caveat for successful responses to writes that were taken for errors, or ""."""
-    writes = [exchange for exchange in exchanges if exchange.is_discarded_acknowledgement]
-    if not writes:
-        return ""
-    return f"a possible acknowledgement was taken for an error: {_with_write_advice(writes[0], exchanges)}"
+def describe_extra_text(reads: Sequence[Exchange]) -> AmbiguousResponse:
+    """Describe the last read with undeclared text, which is either harmless or part of a corrupt value."""
+    read = reads[-1]
+    sentence = (
+        f"{pluralize(len(reads), 'successful read')} had undeclared text: {_described(read)}. If it belongs to the "
+        f"value, the store has corrupted that value. Otherwise {EXTRA_TEXT_ADVICE[read.ambiguity]}"
+    )
+    return AmbiguousResponse("unrecognized-read", sentence, read)
 
 
 def describe_unrecognized_reads(reads: Sequence[Exchange], exchanges: Sequence[Exchange]) -> AmbiguousResponse:
@@ -86,14 +102,6 @@ def describe_unrecognized_reads(reads: Sequence[Exchange], exchanges: Sequence[E
     advice.append(f"If it is an error, pass unknown={pattern}")
     problem = f"{pluralize(len(reads), 'successful read')} had an unrecognized response: {_described(read)}"
     return AmbiguousResponse("unrecognized-read", ". ".join((problem, *advice)), read)
-
-
-def _with_write_advice(write: Exchange, exchanges: Sequence[Exchange]) -> str:
-    pattern = pattern_for(write, exchanges)
-    return (
-        f"{_described(write)}. If {CLAIMS['ok']}, list {pattern} in `ok`, with any other response that means this; "
-        f"otherwise pass unknown={pattern}"
-    )
 
 
 def _described(exchange: Exchange) -> str:

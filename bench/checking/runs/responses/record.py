@@ -11,7 +11,7 @@ from splitbrain.reports.model.suspect_writes import missed_write
 from splitbrain.systems.stores.exchange import Exchange
 
 from ..finished_run import AmbiguousResponse, FinishedRun
-from .ambiguities import describe_discarded_acknowledgement
+from .ambiguities import describe_open_outcome
 
 
 def responses_in_counterexamples(run: FinishedRun, verdicts: Sequence[Verdict]) -> tuple[Exchange, ...]:
@@ -35,5 +35,5 @@ def ambiguity_in_recovery(run: FinishedRun) -> AmbiguousResponse | None:
     known = run.ambiguous_response
     if known is not None and known.exchange.meaning == "unrecognized" and known.exchange in in_recovery:
         return known
-    writes = [exchange for exchange in in_recovery if exchange.is_discarded_acknowledgement]
-    return describe_discarded_acknowledgement(writes[-1], exchanges) if writes else None
+    writes = [exchange for exchange in in_recovery if exchange.ambiguity == "error-word"]
+    return describe_open_outcome(writes[-1], exchanges) if writes else None

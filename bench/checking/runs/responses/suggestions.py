@@ -15,8 +15,7 @@ from typing import Final
 from splitbrain.systems.stores.exchange import Exchange
 from splitbrain.systems.stores.responses import MAX_QUOTED_CHARACTERS, phrase_expression
 
-from .confirmation import MAX_STATUS_CODES
-from .forms import form_of
+from .forms import MAX_STATUS_CODES, form_of
 
 COUNTER: Final = "{counter}"
 WILDCARDS: Final = {"{key}": r"\w+", "{value}": r"\w+", COUNTER: "[1-9][0-9]*"}
@@ -34,7 +33,7 @@ def pattern_for(exchange: Exchange, exchanges: Sequence[Exchange]) -> str:
     if len(phrase) > MAX_QUOTED_CHARACTERS:
         other_texts = {other.text for other in exchanges if form_of(other)[0] != form}
         return f"re.compile({_distinctive_line(_expression_source(parts), other_texts)!r})"
-    expression = phrase_expression(phrase)
+    expression = phrase_expression(phrase, exchange.key)
     is_part_of_another = any(
         expression.search(other.text) and not expression.fullmatch(other.text) for other in exchanges
     )
@@ -74,4 +73,4 @@ def _generalized(exchange: Exchange, same_form: Sequence[Exchange]) -> list[str]
 
 
 def _split(exchange: Exchange) -> list[str]:
-    return re.findall(r"\w+…?|\W+", exchange.text)
+    return re.findall(rf"(?<!\w){re.escape(exchange.key)}(?!\w)|\w+…?|\W", exchange.text)
