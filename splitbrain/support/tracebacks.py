@@ -19,7 +19,7 @@ _BENCH, _SYSTEMS, *_OTHER_LAYERS = map(_folder_of, ("bench", "systems", "histori
 _PACKAGE = (str(Path(__file__).parents[1]) + os.sep, _BENCH, _SYSTEMS, *_OTHER_LAYERS)
 _CONTRACT = (
     "node.py", "system.py", "storage.py", "file_log.py", "file_tree.py", "codec.py", "random_streams.py", "database.py",
-    "services", "external/declare.py",
+    "services", "stores", "external/declare.py",
 )  # fmt: skip
 """The parts of `systems/` that belong to the bench, and to no system."""
 _PROGRAMMING_ERRORS = (
