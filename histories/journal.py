@@ -5,6 +5,7 @@ from pathlib import Path
 from typing import Final, Protocol
 
 from splitbrain.errors import RunDirectoryError
+from splitbrain.support.masking import masked
 
 from .argument_errors import argument_error
 from .event import Event
@@ -69,7 +70,7 @@ class FileJournal:
         are rejected, because the history would have a gap. Raises `HistoryError`, without writing, if the event
         contains something that is not a `Value`.
         """
-        self._append(to_line(event))
+        self._append(masked(to_line(event)))
 
     def close(self) -> None:
         """Stop accepting events. Closing twice has no effect."""

@@ -10,6 +10,7 @@ lazy from pathlib import Path
 from splitbrain.errors import HistoryError, RunDirectoryError, UsageError
 from splitbrain.support import output_file
 from splitbrain.support.loading import resolve
+from splitbrain.support.masking import masked, unmasked
 
 from . import files
 from .argument_errors import argument_error, conversion_advice
@@ -115,6 +116,7 @@ def load_records(
     name: str, data: bytes, format: str | None, options: Options, spellings: Spellings | None = None
 ) -> History:
     """Parse all lines of the data, trying the transaction readers first."""
+    data = unmasked(data)
     try:
         # With a user's own model, operations stay as they were recorded.
         history = None if format or OWN_MODEL in options else transactions.read(name, data, options, spellings)
@@ -150,9 +152,9 @@ def save(history: History, path: str | os.PathLike[str], format: str | None = No
     format = format or _format_of(target.with_suffix("") if compressor else target)
     if format not in WRITERS:
         raise UsageError(f"cannot write format {format!r}: the writable formats are {', '.join(WRITERS)}")
-    content = resolve(WRITERS[format], __package__)(history)
+    content = masked(resolve(WRITERS[format], __package__)(history))
     try:
-        output_file.write(path, [import_module(compressor).compress(content) if compressor else content])
+        output_file.write_archive(path, [import_module(compressor).compress(content) if compressor else content])
     except (OSError, ValueError) as error:
         reason = error.strerror if isinstance(error, OSError) else None
         raise RunDirectoryError(f"{path}: cannot write the history: {reason or error}") from None

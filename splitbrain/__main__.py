@@ -18,7 +18,7 @@ def main() -> None:
 
             from .support.standard_output import ignore_output_errors
 
-        ignore_output_errors()
+        ignore_output_errors(masks_secrets=sys.argv[1:2] != ["maelstrom-node"])  # Its output is a protocol.
         if sys.argv[1:2] and sys.argv[1] in SIMULATING_COMMANDS:
             from splitbrain.bench.cli.handler_watchdog import watch_handlers
 

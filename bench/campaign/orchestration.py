@@ -25,6 +25,7 @@ from ..search.disabled_strategies import disabled_strategy_notes
 from ..storage.campaign_directories import campaigns, loaded_campaigns, result_size
 from ..storage.file_names import FAILURE_DB, PAGE
 from ..storage.lookup import main_example
+from ..storage.own_files import CAMPAIGN_LINK, require_replaceable
 from ..storage.run_directory import link_latest, mark_campaign, wrap_os_errors
 from ..storage.stored_bundles import prune_bundles, store_bundle
 from .execution.bundling import Bundler
@@ -100,6 +101,9 @@ def run_campaign(settings: CampaignSettings, console: CampaignConsole) -> Campai
     """Start or resume a campaign. Raises UsageError if its tests cannot run or it cannot be resumed."""
     if settings.cluster is None:
         require_runnable(settings.plan.tests)
+    link_page = settings.runs_dir / f"{settings.name}.html"
+    if link_page.exists():
+        require_replaceable(link_page, CAMPAIGN_LINK)
     resumed, earlier = _find_history(settings)
     sizes = tuple((path.name, result_size(path)) for path in earlier)  # Measure first: some may still be running.
     failure_db = load_failure_db(earlier, console.note)
@@ -156,7 +160,7 @@ def run_campaign(settings: CampaignSettings, console: CampaignConsole) -> Campai
         )
         has_report = console.write_file(directory / PAGE, lambda: render_overview(page_content()))
         if has_report:
-            console.write_file(runs_dir / f"{settings.name}.html", lambda: redirect_to(directory))
+            console.write_file(link_page, lambda: redirect_to(directory))
     return CampaignResult(
         directory=directory,
         plan=plan,

@@ -7,7 +7,6 @@ A check yields its result in *stages*, each more detailed than the last: the ver
 guarantees that still hold. Stages are computed on demand, so the verdict can be printed before the slow ones.
 """
 
-import os
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from fnmatch import fnmatch
@@ -33,6 +32,7 @@ from splitbrain.support.threads import native_threads
 from ..checking.files.check_history import CheckOptions, CheckResult, check_history, unknown_result
 from ..checking.files.checker_choice import level_named, model_named
 from ..exit_codes import BAD_INPUT, INVALID, NOT_A_PASS, exit_code_for, worst
+from ..storage.own_files import HTML_REPORT, require_replaceable
 from .check_output import choices, details, field_mapping_lines, headline, report_page, to_json, write_report
 from .check_timer import CheckTimer
 from .command_state import current_state
@@ -75,8 +75,7 @@ def check_paths(
     # 1. Validate and parse the options.
     if report is not None and len(paths) > 1 and not join:
         raise UsageError(f"--report requires a single history, but got {len(paths)}")
-    if report is not None and not os.path.isdir(os.path.dirname(report) or "."):
-        raise UsageError(f"--report {report}: directory {os.path.dirname(report)} does not exist: create it first")
+    require_replaceable(report, HTML_REPORT)
     if level is not None and workload:
         raise UsageError("--level and --workload are mutually exclusive: pass only one")
 
@@ -93,8 +92,6 @@ def check_paths(
     files, exit_codes = _find_histories(paths)
     if report is not None and len(files) > 1 and not join:
         raise UsageError(f"--report requires a single history, but {paths[0]} contains {len(files)}")
-    if report is not None and os.path.realpath(report) in {os.path.realpath(file) for _, file in files}:
-        raise UsageError(f"--report {report} would overwrite the history: choose a different file")
 
     # 3. Check each history. Collect the options, such as `--f put=write`, that matched nothing in it.
     preserve_failure_exit(lambda: INVALID in exit_codes)

@@ -6,19 +6,13 @@ from typing import Final
 
 import click
 
-from splitbrain.errors import RunDirectoryError, UsageError
+from splitbrain.errors import RunDirectoryError
 from splitbrain.reports.formatting.text import printable
 from splitbrain.support import output_file
 
 from ..storage.run_directory import wrap_os_errors
 
 OUTPUT_FILE: Final = click.Path(dir_okay=False, path_type=Path)
-
-
-def require_folder(path: Path | None) -> None:
-    """Raise UsageError if the file's folder is missing, so that the user finds out before hours of testing."""
-    if path is not None and not path.parent.is_dir():
-        raise UsageError(f"{path}: there is no directory {path.parent}")
 
 
 def try_write(path: Path, text: Callable[[], str]) -> bool:

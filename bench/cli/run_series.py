@@ -22,6 +22,7 @@ from ..exit_codes import BAD_INPUT, VALID, worst
 from ..pipeline.run import RunResult
 from ..runner.replay_command import duration
 from ..search.disabled_strategies import disabled_strategy_notes
+from ..storage.own_files import JUNIT_XML, require_replaceable
 from ..verdict_guard import VerdictGuard
 from .campaign_json import tally_document
 from .commands import preserve_failure_exit
@@ -29,7 +30,7 @@ from .found_failure import explain_failure
 from .job_options import job_for
 from .jobs import jobs
 from .json_output import Document, Output
-from .result_files import require_folder, try_write
+from .result_files import try_write
 from .run_options import RunOptions
 from .run_output import CAMPAIGN
 from .series import Series, row_lines
@@ -40,7 +41,7 @@ def run_series(
     test: Test, requested: RunOptions, series: Series, seed_note: str, shrink_seconds: float, junit: Path | None
 ) -> Output:
     """Run several seeds, explain the failure that `--until-failure` found, and print the totals."""
-    require_folder(junit)
+    require_replaceable(junit, JUNIT_XML)
     will_shrink = series.until_failure and shrink_seconds > 0 and not is_reduced(test)
     skips_diagnosis = series.until_failure and not shrink_seconds
     job = replace(job_for(requested, test), short_trace=will_shrink, skips_diagnosis=skips_diagnosis)

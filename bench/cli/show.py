@@ -17,6 +17,7 @@ from splitbrain.support import output_file
 
 from ..storage.campaign_directories import is_campaign, is_finished
 from ..storage.file_names import PAGE, REPORT
+from ..storage.own_files import HTML_REPORT, require_replaceable
 from ..storage.recordings import find_recording
 from ..storage.run_directory import read_record, wrap_os_errors
 from .common_options import runs_dir
@@ -52,6 +53,7 @@ def command(recorded: str | None, redacted: Path | None, runs_dir: Path) -> None
     files are read: if the page is missing, it is rendered in a temporary directory. Set BROWSER to choose the browser.
     """
     if redacted:
+        require_replaceable(redacted, HTML_REPORT)
         page = _write(redacted, run_page(choose_run(recorded, runs_dir), is_redacted=True))
     else:
         directory = find_recording(recorded, runs_dir) or choose_result(recorded, runs_dir)

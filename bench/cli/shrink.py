@@ -42,6 +42,7 @@ from ..shrinking.checkpoint import save_original
 from ..shrinking.history import smallest
 from ..shrinking.shrinker import renumbered, size_of
 from ..shrinking.stored_run import StoredRunShrinker
+from ..storage.own_files import REGRESSION_TEST, require_replaceable
 from ..storage.run_directory import HISTORY, link_latest, read_record, run_path
 from .commands import preserve_failure_exit
 from .common_options import budget, runs_dir
@@ -55,7 +56,6 @@ from .recorded_runs import (
     rerun_saved,
     use_recorded_isolation,
 )
-from .result_files import require_folder
 from .run_argument import choose_run
 from .run_output import brief, run_and_show, shrink_hint
 from .terminal import Reporter, announce, display_path, reporter, show
@@ -96,9 +96,7 @@ def command(recorded: str | None, emit_test: Path | None, runs_dir: Path, budget
     require_recorded_architecture(stored, path)
     test = stored.test
     use_recorded_isolation(path)
-    require_folder(emit_test)
-    if emit_test is not None and emit_test.exists():
-        raise UsageError(f"{emit_test} already exists: choose a different name")
+    require_replaceable(emit_test, REGRESSION_TEST)
     if not runtime_kind_for(test).is_deterministic:
         if emit_test is not None:
             raise UsageError(f"--emit-test: {display_path(path)} was not simulated, so a test cannot reproduce it")

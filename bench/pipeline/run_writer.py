@@ -145,6 +145,7 @@ class RunWriter:
     ) -> None:
         if self._run_dir is not None:
             self.close()
+            self._run_dir.mask_direct_output()
             if error is not None:
                 self._run_dir.remove_if_empty()
                 is_misconfigured = isinstance(error, UsageError) and not self._has_success

@@ -22,6 +22,7 @@ from typing import Final
 import msgspec
 
 from splitbrain.errors import UsageError
+from splitbrain.support.masking import current_mask, unmasked
 
 from ..definition.catalogue import is_simulated_compose_file
 from ..definition.included_paths import included_paths
@@ -32,6 +33,8 @@ from .provenance import MANIFEST, commits_of
 
 FORMAT: Final = 1
 MIB: Final = 1 << 20
+_MASKED: Final = b"masked"
+"""The ZIP comment of a file whose secrets are masked."""
 MAX_BYTES: Final = 512 * MIB
 """Bytes before compression. A bundle is held in memory, by Dask's scheduler too."""
 
@@ -72,12 +75,30 @@ class Bundle:
         names = (os.path.relpath(name, self.manifest.working_directory) for name in self.manifest.files)
         return {Path(os.path.abspath(name)) for name in names}
 
+    def without_secrets(self) -> Bundle:
+        """Return the bundle to store. It masks the files that contain a secret, and `unpack` restores them."""
+        if not (mask := current_mask()):
+            return self
+        buffer = io.BytesIO()
+        with zipfile.ZipFile(io.BytesIO(self.archive)) as source, zipfile.ZipFile(buffer, "w") as copy:
+            if not any(mask.has_secret(source.read(entry)) for entry in source.infolist()):
+                return self
+            for entry in source.infolist():
+                data = source.read(entry)
+                if mask.has_secret(data):
+                    data, entry.comment = mask.apply(data), _MASKED
+                copy.writestr(entry, data, compresslevel=1)
+        return Bundle(buffer.getvalue())
+
     def unpack(self, folder: Path) -> Path:
         """Write the files into an empty folder, and return the working directory among them."""
         with zipfile.ZipFile(io.BytesIO(self.archive)) as archive:
             for entry in archive.infolist():
                 # `extract` ignores the Unix mode, which ZIP stores in the upper 16 bits of `external_attr`.
-                os.chmod(archive.extract(entry, folder), (entry.external_attr >> 16) & 0o777)
+                path = Path(archive.extract(entry, folder))
+                if entry.comment == _MASKED:
+                    path.write_bytes(unmasked(path.read_bytes()))
+                path.chmod((entry.external_attr >> 16) & 0o777)
         working_directory = folder / self.manifest.working_directory
         working_directory.mkdir(parents=True, exist_ok=True)
         return working_directory

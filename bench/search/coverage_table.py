@@ -21,6 +21,7 @@ from splitbrain.nemesis.search_tuning import MAY_REST, RESTING_RUNS
 from splitbrain.reports.formatting.text import pluralize, variant
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.support import output_file
+from splitbrain.support.masking import unmasked
 
 from ..definition.test import Test
 from ..storage.file_names import SITES
@@ -117,7 +118,7 @@ def write_tables(runs: Path, tables: Mapping[str, CoverageTable]) -> None:
 def _read(path: Path) -> _Stored:
     advice = "delete the file to restart the search"
     try:
-        stored = msgspec.json.decode(path.read_bytes(), type=_Stored)
+        stored = msgspec.json.decode(unmasked(path.read_bytes()), type=_Stored)
     except FileNotFoundError:
         return _Stored()
     except (OSError, msgspec.DecodeError) as error:

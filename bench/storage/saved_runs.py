@@ -13,6 +13,7 @@ import msgspec
 from splitbrain.reports.model.migration import failure_name
 from splitbrain.reports.model.origin import Origin
 from splitbrain.reports.model.run_counts import RunCounts, after_warm_up
+from splitbrain.support.masking import unmasked
 from splitbrain.systems.mode_names import from_stored_mode
 
 from ..exit_codes import exit_code_for
@@ -134,6 +135,6 @@ class _Results(msgspec.Struct):
 def decoded[T](path: Path, kind: type[T]) -> T | None:
     """Decode a JSON file as `kind`. Return None if it is unreadable or malformed."""
     try:
-        return msgspec.json.decode(path.read_bytes(), type=kind)
+        return msgspec.json.decode(unmasked(path.read_bytes()), type=kind)
     except OSError, UnicodeError, msgspec.DecodeError:
         return None

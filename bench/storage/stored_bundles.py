@@ -35,10 +35,11 @@ class _Recorded(msgspec.Struct):
 
 def store_bundle(runs: Path, bundle: Bundle) -> None:
     """Raises RunDirectoryError if it cannot be written."""
-    path = runs / BUNDLES / f"{bundle.digest}.zip"
+    stored = bundle.without_secrets()
+    path = runs / BUNDLES / f"{stored.digest}.zip"
     with wrap_os_errors(path):
         path.parent.mkdir(parents=True, exist_ok=True)
-        output_file.write(path, [bundle.archive])
+        output_file.write_archive(path, [stored.archive])
 
 
 def find_bundle(run: Path) -> Path | None:

@@ -7,6 +7,8 @@ from typing import IO, Any, Final
 
 import msgspec
 
+from splitbrain.support.masking import masked, unmasked
+
 from ..formatting.text import encodable
 
 GZIP_LEVEL: Final = 3
@@ -39,12 +41,13 @@ def _encodable(value: Any) -> Any:
 
 def compressed(rows: Iterable[object]) -> bytes:
     """Encode the rows as gzipped JSON Lines. The result can be appended to another gzip file."""
-    return gzip.compress(b"".join(map(as_line, rows)), GZIP_LEVEL, mtime=0)  # Equal rows give equal bytes.
+    lines = masked(b"".join(map(as_line, rows)))
+    return gzip.compress(lines, GZIP_LEVEL, mtime=0)  # Equal rows give equal bytes.
 
 
 def rows_in(compressed: bytes) -> Iterator[Any]:
     """Decode gzipped JSON Lines."""
-    yield from msgspec.json.Decoder().decode_lines(gzip.decompress(compressed))
+    yield from msgspec.json.Decoder().decode_lines(unmasked(gzip.decompress(compressed)))
 
 
 def open_text(path: Path) -> IO[str]:

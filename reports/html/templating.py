@@ -16,6 +16,8 @@ from jinja2 import Environment, FileSystemBytecodeCache, FileSystemLoader, Stric
 from jinja2.bccache import Bucket
 from markupsafe import Markup
 
+from splitbrain.support.masking import masked
+
 from ..formatting import labels
 from ..formatting.text import duration, either, pluralize, sanitize_text, truncate_text
 from ..model.record import short_command_label
@@ -45,7 +47,8 @@ def render_template(
         f"default-src 'none'; img-src data:; style-src {_hash(css)}; style-src-attr 'unsafe-inline'; "
         f"script-src {_hash(script)}" + ("; connect-src 'self'; frame-src 'self'" if served else "")
     )
-    return _environment().get_template(template).render(css=Markup(css), script=Markup(script), policy=policy, **values)
+    page = _environment().get_template(template).render(css=Markup(css), script=Markup(script), policy=policy, **values)
+    return masked(page)  # A server or a notebook shows it without a file.
 
 
 class _CompiledTemplates(FileSystemBytecodeCache):

@@ -7,6 +7,7 @@ from typing import Final
 lazy from json import detect_encoding
 
 from ..errors import UsageError
+from .masking import masked
 
 NOT_TEXT: Final = "not UTF-8 text: save it as UTF-8"
 ASCII_FALLBACK: Final = "splitbrain.ascii"
@@ -43,9 +44,9 @@ def read_text(path: str | os.PathLike[str], errors: str = "strict") -> str:
 
 
 def for_stdout(text: str) -> str:
-    """Adapt text that another program, such as pytest, will print to the real standard output."""
+    """Mask and adapt text that another program, such as pytest, will print to the real standard output."""
     encoding = sys.__stdout__.encoding if sys.__stdout__ else "utf-8"
-    return text.encode(encoding, ASCII_FALLBACK).decode(encoding)
+    return masked(text).encode(encoding, ASCII_FALLBACK).decode(encoding)
 
 
 def _replacement(error: UnicodeError) -> tuple[str, int]:

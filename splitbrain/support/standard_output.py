@@ -1,4 +1,4 @@
-"""Keeps a process going when its standard output cannot be written."""
+"""Masks the secrets in standard output, and keeps a process going when that cannot be written."""
 
 import io
 import os
@@ -7,18 +7,21 @@ from typing import Final
 
 lazy from _typeshed import ReadableBuffer
 
+from .masking import masked
+
 STANDARD_STREAM_COUNT: Final = 3
 """How many standard streams there are, numbered from 0."""
 
 
-def ignore_output_errors() -> None:
+def ignore_output_errors(*, masks_secrets: bool = False) -> None:
     """Discard output instead of failing when stdout or stderr is closed or unwritable.
 
     This handles `splitbrain check … | head -1` and `2>&-`. `output_error` reports other errors, such as a full disk.
     """
     _reopen_closed_descriptors()
-    sys.stdout = _tolerant_stream(sys.stdout, 1)
-    sys.stderr = _tolerant_stream(sys.stderr, 2)
+    writer = _MaskingWriter if masks_secrets else io.BufferedWriter
+    sys.stdout = _tolerant_stream(sys.stdout, 1, writer)
+    sys.stderr = _tolerant_stream(sys.stderr, 2, writer)
 
 
 def output_error() -> str:
@@ -35,17 +38,24 @@ def _reopen_closed_descriptors() -> None:
     os.close(number)
 
 
-def _tolerant_stream(stream: object, number: int) -> io.TextIOWrapper:
+def _tolerant_stream(stream: object, number: int, writer: type[io.BufferedWriter]) -> io.TextIOWrapper:
     raw = _TolerantFile(number, "w", closefd=False)
     if not isinstance(stream, io.TextIOWrapper):
-        return io.TextIOWrapper(io.BufferedWriter(raw), "utf-8")
+        return io.TextIOWrapper(writer(raw), "utf-8")
     return io.TextIOWrapper(
-        io.BufferedWriter(raw),
+        writer(raw),
         stream.encoding,
         stream.errors,
         line_buffering=stream.line_buffering or stream.write_through,  # With `-u`, the new buffer must not hold lines.
         write_through=stream.write_through,
     )
+
+
+class _MaskingWriter(io.BufferedWriter):
+    """Masks the data before it is buffered, because a full buffer can end in the middle of a secret."""
+
+    def write(self, data: ReadableBuffer, /) -> int:
+        return super().write(masked(bytes(data)))
 
 
 class _TolerantFile(io.FileIO):

@@ -27,6 +27,7 @@ from splitbrain.reports.model import migration
 from splitbrain.reports.model.causes import operation_of
 from splitbrain.support import output_file
 from splitbrain.support.file_lock import try_lock
+from splitbrain.support.masking import masked, unmasked
 
 from ...runtimes.provenance import Provenance
 from ...storage.campaign_directories import Labels, ResultSizes, directories_by_number
@@ -78,7 +79,7 @@ class RowWriter:
 
     def write(self, row: ResultRow) -> None:
         """Append a row. A partial write is rolled back."""
-        line = as_json(row) + b"\n"
+        line = masked(as_json(row)) + b"\n"
         try:
             written = 0
             while written < len(line):
@@ -124,7 +125,7 @@ def read_metadata(directory: Path) -> CampaignMetadata:
     """Read `campaign.json`. Raises RunDirectoryError on failure."""
     path = directory / CAMPAIGN
     try:
-        metadata = msgspec.json.decode(path.read_bytes(), type=CampaignMetadata)
+        metadata = msgspec.json.decode(unmasked(path.read_bytes()), type=CampaignMetadata)
     except OSError as error:
         raise RunDirectoryError(f"{path}: cannot be read: {error.strerror}") from None
     except msgspec.DecodeError as error:
@@ -154,7 +155,7 @@ def read_reruns(directory: Path) -> Iterator[RerunRow]:
 
 def decode_row[R: ResultRow](line: bytes, kind: type[R]) -> R:
     """Decode a line that any release has stored. Raises msgspec.DecodeError."""
-    row = msgspec.json.decode(line, type=kind)
+    row = msgspec.json.decode(unmasked(line), type=kind)
     fields = migration.outcome_fields(row, row.run_warnings)
     if row.found_by and not row.failure:  # Up to 0.7, only the cause described a failure.
         fields["failure"] = migration.failure_name(row.cause, row.found_by)

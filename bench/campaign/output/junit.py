@@ -45,6 +45,7 @@ def junit(name: str, triage: Triage, *, interrupted: bool = False, seconds: floa
     size = {
         "tests": str(len(cases)),
         "failures": str(outcomes["failure"]),
+        "errors": "0",
         "time": f"{seconds or tally.elapsed_seconds:.3f}",
     }
     suites = Element("testsuites", {"name": sanitize_text(name), **size})

@@ -54,7 +54,7 @@ def markdown(name: str, triage: Triage) -> str:
         options = f" (with {_cell(unseen.tracked.options)})" if unseen.tracked.options else ""
         evidence = _escaped(printable(" ".join(absence_sentences(unseen))))
         lines += ["", f"**{_cell(unseen.tracked.full_name)}**{options}, {status_name(unseen.status)}", "", evidence]
-    return "\n".join(lines) + "\n"
+    return "\n".join(lines) + "\n\n"  # The blank line separates it from text that is appended later.
 
 
 def _group_lines(triage: Triage, group: FailureGroup) -> list[str]:

@@ -10,6 +10,8 @@ from base64 import b64encode
 import msgspec
 from msgspec.structs import replace
 
+from splitbrain.support.masking import masked
+
 from .data import RunData
 
 
@@ -20,4 +22,4 @@ def packed(data: RunData) -> str:
     names = sorted(set().union(*records) - {"position"})  # The viewer does not link to messages.jsonl.
     columns = {name: [record.get(name) for record in records] for name in names}
     document = msgspec.json.encode([replace(data, rows=[]), columns])
-    return b64encode(gzip.compress(document, compresslevel=6, mtime=0)).decode()
+    return b64encode(gzip.compress(masked(document), compresslevel=6, mtime=0)).decode()

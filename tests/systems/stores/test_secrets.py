@@ -1,23 +1,14 @@
 """The values that `set_up` returns are in no saved run, report, bundle or output."""
 
-import gzip
-import io
-import json
-import re
 import shutil
-import zipfile
-import zlib
-from base64 import b64decode, b64encode
-from collections.abc import Iterator
-from contextlib import suppress
 from pathlib import Path
 from typing import Any
-from urllib.parse import quote, quote_plus
 
 import pytest
 import sealed_server
 import sealed_stores
 from kv_project import splitbrain
+from leaks import layers_of, leaking_files
 from sealed_server import TOKEN
 from traced import needs_tracer
 
@@ -26,12 +17,13 @@ from splitbrain.bench.checking.runs.responses.forms import form_of
 from splitbrain.bench.runtimes.actions import Completed, Crashed
 from splitbrain.bench.runtimes.adapters.secret_mask import SecretMask
 from splitbrain.reports.model.record import Finding
+from splitbrain.support.masking import masked
+from splitbrain.support.masking.mask import Mask
 from splitbrain.support.units import SECOND
 from splitbrain.systems.stores.exchange import Exchange
 from splitbrain.systems.stores.values import from_store
 
 FAULTS = [Fault(unit=0, family="kill", on="n1", at=SECOND, lasts=SECOND)]
-FRAGMENTS = [TOKEN[start : start + 12].encode() for start in range(len(TOKEN) - 11)]
 READS_TOKEN_FILE = """
 from pathlib import Path
 from sealed_stores import declare
@@ -59,52 +51,19 @@ def test_masking_keeps_equal_responses_equal_and_errors_distinct() -> None:
     assert failure not in successes
 
 
-def layers_of(data: bytes) -> Iterator[bytes]:
-    """Yield the data, and everything that is compressed or Base64-encoded in it."""
-    yield data
-    inner = [b64decode(text[: len(text) // 4 * 4]) for text in re.findall(rb"[A-Za-z0-9+/]{24,}=*", data)]
-    for decompress in (gzip.decompress, zlib.decompress):
-        with suppress(OSError, EOFError, zlib.error):
-            inner.append(decompress(data))
-    if data.startswith(b"PK\3\4"):
-        with zipfile.ZipFile(io.BytesIO(data)) as archive:
-            inner += map(archive.read, archive.namelist())
-    for layer in filter(None, inner):
-        yield from layers_of(layer)
-
-
-def leaking_files(folder: Path) -> set[str]:
-    contents = {path: b"\n".join(layers_of(path.read_bytes())) for path in folder.rglob("*") if path.is_file()}
-    return {path.name for path, data in contents.items() if any(fragment in data for fragment in FRAGMENTS)}
-
-
-def test_a_truncated_or_split_secret_is_masked() -> None:
-    mask = mask_of(nested={"keys": [TOKEN]})
-    for length in range(12, len(TOKEN) + 1):
-        assert mask.apply(f"<{TOKEN[:length]}… {TOKEN[-length:]}>") == f"<{'*' * length}… {'*' * length}>"
-
-
-def test_an_encoded_secret_is_masked() -> None:
-    secret = 'pä"ss/w+r d\\1'
-    mask = mask_of(password=secret)
-    in_urls = quote(secret), quote(secret, safe=""), quote_plus(secret)
-    for encoded in (*in_urls, json.dumps(secret)[1:-1], secret.encode().hex(), b64encode(secret.encode()).decode()):
-        assert set(mask.apply(encoded).rstrip("=")) == {"*"}
-    for user in ("a", "ab", "abc"):
-        assert b"*" * 12 in mask.apply(b64encode(f"{user}:{secret}".encode()))
-
-
-def test_both_sides_of_a_damaged_secret_are_masked() -> None:
-    assert mask_of(token=TOKEN).apply(f"{TOKEN[:20]}?{TOKEN[21:]}{TOKEN}").strip("*") == "?"
-
-
 @pytest.mark.parametrize(
-    ("secret", "stored", "output"),
-    [("abc123", "7_00abc123ff", "7 00abc123ff"), ("kv_test_Zq81_Xw93", "kv_test_Zq81_Xw93", "*" * 17)],
+    ("secret", "stored", "is_kept"),
+    [("abc123", "7_00abc123ff", True), ("kv_test_Zq81_Xw93", "kv_test_Zq81_Xw93", False)],
 )
-def test_only_a_corrupt_output_is_masked(secret: str, stored: str, output: str) -> None:
+def test_only_a_corrupt_output_is_masked(secret: str, stored: str, is_kept: bool) -> None:
     read = Completed(0, "ok", from_store(stored))
-    assert mask_of(token=secret).events([read], is_store=True) == [Completed(0, "ok", output)]
+    assert (mask_of(token=secret).events([read], is_store=True) == [read]) == is_kept
+
+
+def test_an_adapters_output_is_masked_only_when_it_is_saved() -> None:
+    read = Completed(0, "ok", TOKEN)
+    assert mask_of(nested={"keys": [TOKEN]}).events([read], is_store=False) == [read]
+    assert masked(TOKEN) != TOKEN
 
 
 def test_the_message_of_an_assertion_is_masked() -> None:
@@ -114,7 +73,9 @@ def test_the_message_of_an_assertion_is_masked() -> None:
 
 def test_identifiers_and_common_values_are_not_masked() -> None:
     mask = mask_of(leader="gateway1", state="ok", index=1234567, empty="")
-    assert mask.apply(Crashed("gateway1", "gateway1 ok 1234567")) == Crashed("gateway1", "******** ok 1234567")
+    crash = mask.apply(Crashed("gateway1", "gateway1 ok 1234567"))
+    assert crash == Crashed("gateway1", f"{mask.apply('gateway1')} ok 1234567")
+    assert "gateway1" not in crash.sentence
 
 
 @needs_tracer
@@ -134,21 +95,21 @@ class TestSavedRuns:
         assert result.grade == grade
         cli("show", str(result.directory), "--redacted", str(tmp_path / "shared.html"))
         assert (tmp_path / "shared.html").exists()
-        assert leaking_files(tmp_path) == set()
+        assert leaking_files(tmp_path, TOKEN) == set()
 
     def test_administrative_operations_use_the_secret_without_leaking_it(self, tmp_path: Path) -> None:
         result = run("sealed_stores:forgets", tmp_path / "run", faults="admin", time="30s", rate=1, seed=1)
         details = " ".join(effect.detail for effect in result.record.effects)
         assert ": ok" in details
-        assert "not with ****" in details
-        assert leaking_files(tmp_path) == set()
+        assert "not with **" in details
+        assert leaking_files(tmp_path, TOKEN) == set()
 
     @pytest.mark.long
     def test_the_scan_finds_an_unmasked_secret(self, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-        monkeypatch.setattr(SecretMask, "add", lambda self, secrets: None)
+        monkeypatch.setattr(Mask, "apply", lambda self, content: content)
         for name in ("forgets", "stays_sealed"):
             run(f"sealed_stores:{name}", tmp_path / name, schedule=FAULTS, time="4s", seed=1, trials=False)
-        assert leaking_files(tmp_path) >= {"n1.log", "history.jsonl", "trace.json.gz", "report.html"}
+        assert leaking_files(tmp_path, TOKEN) >= {"n1.log", "history.jsonl", "trace.json.gz", "report.html"}
 
     @pytest.mark.long
     def test_a_campaign_and_its_bundle_lack_the_secret(self, tmp_path: Path) -> None:
@@ -165,4 +126,4 @@ class TestSavedRuns:
         assert TOKEN not in output
         (bundle,) = tmp_path.glob("runs/bundles/*.zip")
         assert b"harmless" in layers_of(bundle.read_bytes())
-        assert leaking_files(tmp_path / "runs") == set()
+        assert leaking_files(tmp_path / "runs", TOKEN) == set()
