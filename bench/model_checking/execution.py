@@ -22,7 +22,7 @@ from ..runtimes.actions import Completed, InvariantBroken
 from ..runtimes.node_simulator.log import EventLog
 from ..runtimes.node_simulator.steering import Envelope, SteeredSimulator
 from ..runtimes.nodes.host import Host
-from ..runtimes.nodes.links import Link, NetworkProfile
+from ..runtimes.nodes.links import NetworkProfile, OutgoingLinks
 from .configurations import Configurations
 from .problem import LINEARIZABLE, Problem
 
@@ -156,7 +156,7 @@ def start_nodes(problem: Problem, monitors: tuple[Monitor, ...]) -> tuple[Steere
     for name in problem.names:
         make = deployment.servers.get(name, deployment.client)
         host = hosts[name] = Host(name, make, problem.test.seed, simulator, name not in deployment.servers)
-        host.links = {dst: Link(name, dst, ordered=faults.fifo, reliable=faults.reliable) for dst in problem.names}
+        host.links = OutgoingLinks(name, problem.names, ordered=faults.fifo, reliable=faults.reliable)
         simulator.start(host.name)
     simulator.take_over()  # From now on, moves set the clocks and the random draws.
     return simulator, hosts

@@ -27,7 +27,7 @@ from splitbrain.systems.system import Deployment, FaultModel, System
 from splitbrain.systems.traits import clients_choose_server, has_compound_operations
 
 from ..definition import catalogue
-from ..definition.test import Test
+from ..definition.test import Test, require_within_limits
 from ..definition.workload import Workload
 from ..runtimes.capabilities import require_families, require_options, require_rejections
 from ..runtimes.kind import RuntimeKind
@@ -153,6 +153,7 @@ def provenance_of(test: Test) -> Provenance:
 
 
 def _resolved(test: Test) -> tuple[System, Workload, RuntimeKind]:
+    require_within_limits(test)
     system = catalogue.system(test.system, test.mode, test.workload, test.options)
     workload = catalogue.workload(test.workload, system)
     # A user's workload is named `module:attribute`, and may run on any system.

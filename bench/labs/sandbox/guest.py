@@ -23,7 +23,7 @@ from splitbrain.systems.storage import Disk
 from ...runtimes.node_simulator.changes import snapshot_of
 from ...runtimes.nodes.determinism_guard import Guard
 from ...runtimes.nodes.host import SEND, SET_TIMER, Host
-from ...runtimes.nodes.links import Link
+from ...runtimes.nodes.links import OutgoingLinks
 from ..sources import node_class
 from . import confinement, wire
 from .packing import Packer, class_of, signature_of
@@ -71,7 +71,7 @@ class Guest:
         """Create the node from the class named `kind`. `names` lists all nodes, and `disk` its stored values."""
         make = partial(node_class(kind, client=client), *self._packer.unpack(arguments))
         host = self._host = Host(self._name, make, seed, self, client)
-        host.links = {name: Link(self._name, name) for name in names}
+        host.links = OutgoingLinks(self._name, names)
         host.epoch = epoch - 1  # The epoch counts the node's starts, and `boot` increments it.
         host.disk = _ReportingDisk(self._actions, self._packer)
         host.disk.visible = self._packer.unpack(disk)

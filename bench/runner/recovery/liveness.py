@@ -112,11 +112,9 @@ class Probes:
         return frozenset(f for f, _ in self._missed)
 
     def next(self, context: Context) -> Step:
-        waits: list[Wait] = []
-        for thread in context.threads:
-            if thread not in context.free:
-                waits.append(Wait())
-                continue
+        free = set(context.free)
+        waits = [Wait()] if any(thread not in free for thread in context.threads) else []
+        for thread in filter(free.__contains__, context.threads):
             if self._remaining[thread] and context.now >= self._probe_deadline(thread, context.now):
                 self._give_up(thread)
             self.is_stuck |= context.now >= self._stuck_at

@@ -55,6 +55,7 @@ from ..crashes.watcher import LogWatcher
 from ..kind import RuntimeConfig
 from ..processes.clients.client import Client, PersistentClient
 from ..processes.facts import settings_and_limits
+from ..processes.log_limit import LogLimit
 from ..processes.networks.round_trips import RoundTrips
 from ..processes.recorder import Recorder
 from ..processes.timers import Timers
@@ -96,6 +97,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
     restart = 0  # The time that a server's restart takes; 0 means unknown.
     _assertions: Collector
     _log_watcher: LogWatcher
+    _log_limit: LogLimit | None = None
 
     def __init__(
         self,
@@ -125,6 +127,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             self._logs = config.logs or self._workspace.path
             self._backend = backend = new_backend(config, self._workspace)
             stack.callback(backend.mask.overwrite_logs, self._logs)  # Runs once all processes have ended.
+            stack.callback(lambda: self._log_limit and self._log_limit.close())
             stack.callback(backend.close)
             self._assertions = Collector(lambda: backend.clock.origin + backend.clock.now)
             backend.collect_assertions(self._assertions.deliver_from(CLIENTS))
@@ -495,6 +498,9 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
 
     def _start(self) -> None:
         """Start the cluster and the clients, then reset the run's clock to 0."""
+        if self._backend.simulator is None:  # The tracer has its own limit.
+            logs = {name: server.log for name, server in self._servers.items()}
+            self._log_limit = LogLimit(logs, self._fail)
         try:
             secrets = self._startup.start(setup_server=next(iter(self._sites)))
             self._sites = {name: replace(site, secrets=secrets) for name, site in self._sites.items()}
@@ -509,6 +515,12 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         self._clock.origin += self._clock.now
         if self._restarts:
             self._keep_restarting()
+
+    def _fail(self, error: Exception) -> None:
+        """End the run from another thread, whether it waits for the servers to be ready or for events."""
+        for server in self._servers.values():
+            server.error = error
+        self._inbox.post(error)
 
     def _watch(self, name: str) -> None:
         self._servers[name].watch(self._backend.caller(name), self._inbox.post, self._clock, self._role_poll_seconds)

@@ -9,11 +9,13 @@ from typing import Final
 from splitbrain.errors import UsageError
 from splitbrain.nemesis.cluster.primitives import FaultPrimitives
 from splitbrain.support.interrupts import INTERRUPTS
+from splitbrain.support.limits import LogLimitError
 
 from ..assertions.collector import Collector
 from ..kind import RuntimeConfig
 from ..nodes.clock import MonotonicClock
 from ..processes.launch import die_with_parent_prefix
+from ..processes.log_limit import LogLimit
 from ..processes.supervisor import Supervisor
 from ..processes.timers import Timers
 from ..processes.workspace import start_time_of
@@ -43,12 +45,15 @@ class RealTimeMaelstromRuntime(MaelstromRuntime):
             FaultPrimitives(self._timers, self._supervisor, self._router.links, resources=self._supervisor)
         )
         self._watch_logs(time.monotonic_ns, is_simulated=False)
+        self._log_errors: list[LogLimitError] = []
+        self._log_limit = LogLimit({name: node.log for name, node in self._processes.items()}, self._log_errors.append)
 
     @INTERRUPTS.deferred()
     def close(self) -> None:
         self._supervisor.close()
         for node in self._processes.values():
             node.kill()
+        self._log_limit.close()
         self._workspace.close()
 
     def record(self) -> RuntimeRecord:
@@ -72,6 +77,8 @@ class RealTimeMaelstromRuntime(MaelstromRuntime):
 
     def _step(self, until: int | None) -> bool:
         """Run the due timers, then wait for I/O once. Return False once the time `until` has passed."""
+        if self._log_errors:
+            raise self._log_errors[0]
         while self._timers.run_next():
             if self._reports:  # There are events for the runner.
                 return True

@@ -35,6 +35,7 @@ from ..actions import Action, Arm, Healed, RuntimeEvent, RuntimeEventQueue
 from ..base import BaseRuntime
 from ..nodes.clock import MonotonicClock
 from ..nodes.host import Host
+from ..processes.log_limit import LogLimit
 from ..processes.workspace import start_time_of
 from ..runtime import RuntimeRecord
 from .boot import Boot, codec_of
@@ -132,6 +133,8 @@ class LocalRuntime(BaseRuntime[FaultInjector]):
         self._previous_sigint_handler: Any = None
         self._startup_duration = 0
         self._end_time = 0
+        fail = partial(self._loop.call_soon_threadsafe, coordinator.fail)
+        self._log_limit = LogLimit({name: log(name) for name in servers}, fail)
 
     def __enter__(self) -> LocalRuntime:
         if threading.current_thread() is threading.main_thread():
@@ -214,6 +217,7 @@ class LocalRuntime(BaseRuntime[FaultInjector]):
         self._coordinator.close()
         for server in self._servers.values():
             server.kill()
+        self._log_limit.close()
         for client in self._in_process_nodes.values():
             if hasattr(client, "local"):  # It is unset if the startup failed early.
                 client.local.close()

@@ -31,6 +31,7 @@ from splitbrain.nemesis.injection.injector import FaultInjector
 from splitbrain.reports.model.origin import CRASH, Origin
 from splitbrain.support import native
 from splitbrain.support.debugger import is_debugger_exit
+from splitbrain.support.limits import LogLimitError
 from splitbrain.systems.codec import Codec
 from splitbrain.systems.node import Message
 from splitbrain.systems.system import Monitor, Platform
@@ -430,6 +431,8 @@ class Loop:
         """Return a one-line error for a handler's exception, and write the traceback to the node's log."""
         if is_debugger_exit(error):
             raise KeyboardInterrupt
+        if isinstance(error, LogLimitError):
+            raise error
         if isinstance(error, HandlerError):
             host.write(str(error))
             return NodeError(str(error), host.name)

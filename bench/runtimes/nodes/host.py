@@ -29,6 +29,7 @@ from splitbrain.histories.operation import Outcome, Value
 from splitbrain.reports.formatting.normalize import normalize_message
 from splitbrain.reports.formatting.text import encodable
 from splitbrain.reports.model.origin import CRASH, Origin
+from splitbrain.support.limits import LOG_QUOTA, LogLimitError, quota
 from splitbrain.systems.codec import check_value, handlers_of
 from splitbrain.systems.node import Context, Message, Node
 from splitbrain.systems.random_streams import stream
@@ -37,7 +38,7 @@ from splitbrain.systems.storage import Disk, NodeStorage
 from ..crashes.crash import CrashError
 from .clock import Clock, FaultyClock
 from .determinism_guard import check_code
-from .links import Link
+from .links import OutgoingLinks
 
 SEND: Final = 0
 SET_TIMER: Final = 1
@@ -124,8 +125,9 @@ class Host:
         self._reference_clock = reference_clock
         self.epoch = -1  # The number of boots before the current one. The first boot makes it 0.
         self.disk = Disk()
-        self.links: dict[str, Link] = {}  # Outgoing links by destination. The runtime fills it.
+        self.links = OutgoingLinks(name, ())  # The runtime replaces it.
         self.lines: list[str] = []  # The node's log.
+        self._log_size, self._log_limit = 0, quota(LOG_QUOTA)
         self.syncs = 0
         """The number of syncs started, which keys the random duration of the next."""
         self.tickets = 0
@@ -210,7 +212,10 @@ class Host:
             self.parts[path].instance = node
 
     def write(self, text: str) -> None:
-        """Add a line to the node's log."""
+        """Add a line to the node's log. Raises LogLimitError if the log is full."""
+        self._log_size += len(text) + 1
+        if self._log_size > self._log_limit:
+            raise LogLimitError(self.name, self._log_limit)
         self.lines.append(f"{self._reference_clock.now / 1e9:.6f} {text}")
 
 
@@ -241,7 +246,7 @@ class NodeContext:
     @property
     def names(self) -> list[str]:
         """The names of all nodes."""
-        return list(self._host.links)
+        return list(self._host.links.names)
 
     @property
     def uptime(self) -> int:
@@ -260,7 +265,7 @@ class NodeContext:
         try:
             link = host.links[dst]
         except KeyError:
-            raise ContractError(f"unknown node {dst!r}: the nodes are {', '.join(host.links)}") from None
+            raise ContractError(f"unknown node {dst!r}: the nodes are {', '.join(host.links.names)}") from None
         try:
             key = link.keys[type(msg)]  # [identity hash, number sent], which seeds this message's delay and faults.
         except KeyError:

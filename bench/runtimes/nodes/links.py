@@ -13,8 +13,9 @@ s2". They use no shared generator, so removing one fault while shrinking leaves 
 """
 
 import zlib
+from collections.abc import Collection
 from dataclasses import dataclass
-from functools import cache, lru_cache
+from functools import cache, lru_cache, partial
 from operator import itemgetter
 from typing import Any
 
@@ -214,6 +215,33 @@ def _identity(src: str, dst: str, message: type[Message]) -> int:
         raise ContractError(f"a {message.__qualname__} cannot be sent: it is not a Message")
     check_message(message)
     return zlib.crc32(f"{src} {dst} {tag(message)}".encode())
+
+
+class OutgoingLinks(dict[str, Link]):
+    """A node's outgoing links, by destination. `names` are all nodes.
+
+    The links to the `unusual` nodes are created on first use. Clients rarely talk to each other, and a thousand of them
+    would have a million links.
+    """
+
+    def __init__(
+        self,
+        src: str,
+        names: Collection[str],
+        unusual: Collection[str] = (),
+        *,
+        ordered: bool = False,
+        reliable: bool = False,
+    ) -> None:
+        self.names = names
+        self._new_link = partial(Link, src, ordered=ordered, reliable=reliable)
+        super().__init__({dst: self._new_link(dst) for dst in names if dst not in unusual})
+
+    def __missing__(self, dst: str) -> Link:
+        if dst not in self.names:
+            raise KeyError(dst)
+        link = self[dst] = self._new_link(dst)
+        return link
 
 
 def chance(*identity: int) -> float:

@@ -17,6 +17,7 @@ from os import chdir, getcwd  # these, not what answers to nodes
 from string import ascii_lowercase, digits
 from typing import Any, Final, Protocol
 
+from splitbrain.support.limits import LogLimitError
 from splitbrain.systems.node import Context
 from splitbrain.systems.temporary import TemporaryDirectory
 
@@ -236,7 +237,11 @@ class Machine:
         *lines, self._partial_line = (self._partial_line + text).split("\n")
         for line in lines:
             if not self.dead:
-                self.kernel.log(line)
+                try:
+                    self.kernel.log(line)
+                except LogLimitError as error:
+                    self.fail(error)  # The program may catch it.
+                    raise
                 self.on_line(line)
 
     def fail(self, error: Exception) -> None:
