@@ -116,6 +116,8 @@ def _content(path: str | os.PathLike[str], file: IO[bytes], size: int, archive_s
         return data
     with suppress(UsageError):  # As with invalid UTF-8, the parser reports the bytes that are not text.
         data = as_utf8(data, path)
+    if data.find(b"\n", 0, -1) < 0:  # Its lines, if there are several, end with CR.
+        data = data.replace(b"\r\n", b"\n").replace(b"\r", b"\n")
     comments = _COMMENTS.match(data) if data[:1] in (b"#", b"/") else None
     return b"\n" * comments[0].count(b"\n") + data[comments.end() :] if comments else data
 

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from .file_names import HISTORY, LATEST_CAMPAIGN, REPORT, TEST
-from .run_directory import LATEST, without_page
+from .run_directory import LATEST, create_runs_directory, without_page
 
 RECORDINGS: Final = "recorded"
 _MAX_NAME_LENGTH: Final = 60
@@ -19,9 +19,7 @@ _MAX_NAME_LENGTH: Final = 60
 
 def create_recording(runs: Path, test: str) -> Path:
     """Create a new directory, even if other processes save a test of the same name. Raises OSError."""
-    with suppress(FileExistsError):
-        runs.mkdir(parents=True)
-        (runs / ".gitignore").write_text("*\n", encoding="utf-8")
+    create_runs_directory(runs)
     (runs / RECORDINGS).mkdir(exist_ok=True)
     name = re.sub(r"\W+", "-", test)[:_MAX_NAME_LENGTH].strip("-") or "history"
     for number in count(1):

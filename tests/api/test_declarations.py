@@ -112,6 +112,7 @@ PING = catalogue.system("ping_pong")
 @pytest.mark.parametrize(
     ("change", "message"),
     [
+        ({"bugs": ("volatile",)}, "System.bugs must map names to splitbrain.Bug"),
         ({"fault_model": None}, "System.fault_model must be a splitbrain.FaultModel, not None"),
         ({"monitors": ["never"]}, "a monitor must have `name`, `initial`, `events` and `observe`, not a str"),
     ],

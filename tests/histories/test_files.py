@@ -48,6 +48,13 @@ def test_a_truncated_last_character_is_dropped(tmp_path: Path, encoding: str) ->
     assert read(tmp_path / "text").decode() == TEXT[:-1]
 
 
+@pytest.mark.parametrize("end", ["", "\r", "\r\n"])
+def test_lines_may_end_with_a_carriage_return(tmp_path: Path, end: str) -> None:
+    lines = ("0\t:invoke\t:write\t1", "0\t:ok\t:write\t1", "1\t:invoke\t:read\tnil", "1\t:ok\t:read\t1")
+    (tmp_path / "history.txt").write_bytes(("\r".join(lines) + end).encode())
+    assert [operation.outcome for operation in load(tmp_path / "history.txt").operations] == ["ok", "ok"]
+
+
 def test_utf8_is_not_copied() -> None:
     data = TEXT.encode()
     assert as_utf8(data, "text") is data

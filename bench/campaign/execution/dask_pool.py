@@ -55,6 +55,11 @@ POLL_SECONDS: Final = 1.0
 """How often the scheduler is asked for its workers."""
 MAX_LOST_WORKERS: Final = 4
 """A job is abandoned after this many workers have died while running it. This matches Dask's default."""
+BACKLOG: Final = "splitbrain-backlog"
+"""The name of the placeholder tasks, and of a resource that they need and no worker has."""
+PLACEHOLDERS_PER_THREAD: Final = 10
+"""By default, an adaptive cluster starts a thread for 5 s of work, and expects a new kind of task to take 0.5 s."""
+MAX_PLACEHOLDERS: Final = 10_000
 
 
 @dataclass
@@ -130,6 +135,9 @@ class Cluster:
         """The final results that the next `wait` returns."""
         self._warnings: list[str] = []
         self._bundle_future: Any = None
+        self._has_backlog = False
+        """Whether a job has had to wait for a thread since the last poll."""
+        self._placeholders: list[Any] = []
         self._next_poll = 0.0
         self._without_workers_since: float | None = None
         self._client = connect(address)
@@ -174,7 +182,9 @@ class Cluster:
 
     def can_start(self, job: Job) -> bool:
         """Return whether there is room for the job. One is always accepted, so that `wait` notices missing workers."""
-        return self._queue.fits_last_batch(job) or len(self._queue.batches) < len(self._free_threads()) or not self.busy
+        has_thread = self._queue.fits_last_batch(job) or len(self._queue.batches) < len(self._free_threads())
+        self._has_backlog |= not has_thread
+        return has_thread or not self.busy
 
     def begin(self, job: Job) -> None:
         """Queue the job. The next `wait` submits it."""
@@ -215,6 +225,7 @@ class Cluster:
         with self._scheduler_errors():
             if time.monotonic() >= self._next_poll:
                 self._poll_workers()
+                self._show_backlog()
             for worker in self._workers.values():
                 self._monitor(worker)
             for worker in self._free_threads()[: len(self._queue.batches)]:
@@ -238,6 +249,19 @@ class Cluster:
         }
         for worker in lost:
             self._abandon(worker, f"the worker {worker.address} was lost")
+
+    def _show_backlog(self) -> None:
+        """While jobs are waiting, ask an adaptive cluster for twice as many threads.
+
+        It grows only for tasks that the scheduler has, but jobs wait here. So submit tasks that can never start.
+        """
+        wanted_threads = max(1, 2 * self.threads) if self._has_backlog or self._queue.batches else 0
+        count = min(PLACEHOLDERS_PER_THREAD * wanted_threads, MAX_PLACEHOLDERS)
+        self._has_backlog = False
+        # Dask forgets a task once its future is dropped.
+        self._placeholders = [future for future in self._placeholders if not future.done()][:count]
+        if missing := count - len(self._placeholders):
+            self._placeholders += self._client.map(int, range(missing), key=BACKLOG, pure=False, resources={BACKLOG: 1})
 
     def _monitor(self, worker: _Worker) -> None:
         """Send the worker's next ping, or handle the response or timeout of its last one."""
@@ -331,7 +355,6 @@ class Cluster:
         elif self._without_workers_since is None:
             self._without_workers_since = time.monotonic()
             self._warn(f"{self._address} has no usable workers; waiting up to {self._worker_wait_seconds:g} s for one")
-            self._demand = self._client.submit(int, pure=False)  # An adaptive cluster starts workers only for tasks.
         elif time.monotonic() - self._without_workers_since > self._worker_wait_seconds:
             advice = f"start `dask worker {self._address}`"
             if self._has_paused_workers:
@@ -342,7 +365,7 @@ class Cluster:
 
     def _upload_bundle(self, worker: _Worker) -> Any:
         """Return the bundle as a task's result. It is uploaded to one worker, from which the others fetch it."""
-        if self._bundle_future is None:
+        if self._bundle_future is None or self._bundle_future.cancelled():
             with warnings.catch_warnings(action="ignore"):  # Dask warns of large tasks.
                 self._bundle_future = self._client.submit(
                     bytes, self._bundle.archive, workers=[worker.address], pure=False
@@ -373,15 +396,14 @@ class Cluster:
         if task is None:  # Its jobs have been submitted again.
             return
         status = future.status
-        if status == "cancelled":
-            raise CancelledError("it has cancelled a task")
-        if status != "finished":
+        if status != "finished":  # A restart of the cluster cancels all tasks.
             self._handle_failed_task(future, task, has_raised=status == "error")
             return
 
         try:
             reply = msgspec.msgpack.decode(future.result(task.download_seconds), type=Reply)
-        except TimeoutError:  # The reply is large, or its worker has just died. The next poll shows which.
+        except TimeoutError, CancelledError:
+            # The reply is large, or its worker has just left. The next poll shows which.
             task.download_seconds *= 2
             self._finished.put(future)
             return
@@ -393,6 +415,7 @@ class Cluster:
         worker = task.worker
         reason = repr(future.exception()) if has_raised else f"the worker {worker.address} was lost"
         self._retry(future, reason)
+        self._next_poll = 0.0  # Its jobs must not go to a worker that has left.
         if has_raised:
             self._exclude(worker, worker.address, reason)
         elif task.is_setup:

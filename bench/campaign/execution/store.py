@@ -32,6 +32,7 @@ from splitbrain.support.masking import masked, unmasked
 from ...runtimes.provenance import Provenance
 from ...storage.campaign_directories import Labels, ResultSizes, directories_by_number
 from ...storage.file_names import CAMPAIGN, HELD, RERUNS, ROWS
+from ...storage.run_directory import create_runs_directory
 from .plan import CampaignPlan
 from .row import VERSION, RerunRow, ResultRow
 
@@ -107,6 +108,7 @@ def create(runs: Path, metadata: CampaignMetadata) -> Path:
     for number in count(last + 1):
         path = runs / (name if number == 1 else f"{name}-{number}")
         try:
+            create_runs_directory(runs)
             path.mkdir(parents=True)
         except FileExistsError:
             continue

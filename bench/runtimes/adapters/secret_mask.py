@@ -85,7 +85,7 @@ class SecretMask:
             error = error.__cause__
 
     def _with_masked_output(self, event: Completed) -> Completed:
-        # The padding of a large value may contain a secret such as `abc123` by chance.
+        # The padding of a large value may contain a short hexadecimal secret by chance.
         may_be_correct = STORED_VALUE.fullmatch(str(event.output).replace(" ", "_"))
         return event if may_be_correct else replace(event, output=self.apply(event.output))
 

@@ -97,3 +97,15 @@ def test_a_redirected_descriptor_keeps_its_earlier_and_later_output():
         output_file.write(path, [b"report\n"])
         log.write(b"after\n")
     assert Path("log").read_text() == "before\nreport\nafter\n"
+
+
+def test_git_ignores_the_runs_of_a_campaign_from_its_start(cli, monkeypatch):
+    seen = []
+
+    def interrupt(directory):
+        seen.append(Path("runs/.gitignore").read_text())
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr("splitbrain.bench.campaign.orchestration.RowWriter", interrupt)
+    cli(CAMPAIGN)
+    assert seen == ["*\n"]

@@ -72,10 +72,10 @@ def test_the_message_of_an_assertion_is_masked() -> None:
 
 
 def test_identifiers_and_common_values_are_not_masked() -> None:
-    mask = mask_of(leader="gateway1", state="ok", index=1234567, empty="")
-    crash = mask.apply(Crashed("gateway1", "gateway1 ok 1234567"))
-    assert crash == Crashed("gateway1", f"{mask.apply('gateway1')} ok 1234567")
-    assert "gateway1" not in crash.sentence
+    mask = mask_of(leader="frontend7", state="ok", index=1234567, empty="")
+    crash = mask.apply(Crashed("frontend7", "frontend7 ok 1234567"))
+    assert crash == Crashed("frontend7", f"{mask.apply('frontend7')} ok 1234567")
+    assert "frontend7" not in crash.sentence
 
 
 @needs_tracer

@@ -137,6 +137,38 @@ def test_a_result_that_is_lost_with_its_worker_is_computed_again(address: str) -
 
 @pytest.mark.slow
 @pytest.mark.long
+def test_waiting_jobs_ask_an_adaptive_cluster_for_more_workers(address: str) -> None:
+    job = Job(test=Test(system="ping_pong", faults="none"))
+    with (
+        distributed.Client(address, set_as_default=False) as client,
+        dask_pool.Cluster(address, Limits(300, 1 << 31), [job], bundle_of([job.test]), 300) as cluster,
+    ):
+
+        def wanted_workers() -> int:
+            return int(client.run_on_scheduler(lambda dask_scheduler: dask_scheduler.adaptive_target()))
+
+        while wanted_workers() < 2:
+            while cluster.can_start(job):
+                cluster.begin(job)
+            cluster.wait(0.1)
+        while cluster.busy or wanted_workers() > 1:
+            cluster.wait(0.1)
+        assert not cluster._placeholders
+
+
+@pytest.mark.slow
+@pytest.mark.long
+def test_a_restart_by_another_client_loses_nothing(address: str) -> None:
+    campaign = start_campaign("--cluster", address)
+    wait_for_random_progress(campaign, 0)
+    with distributed.Client(address, set_as_default=False) as client:
+        client.restart()
+    assert campaign.wait() == 1
+    require_complete()
+
+
+@pytest.mark.slow
+@pytest.mark.long
 def test_a_killed_worker_loses_nothing(address: str) -> None:
     for seed in range(CYCLES):
         campaign = start_campaign("--cluster", address)
