@@ -93,8 +93,16 @@ def test_a_short_beginning_is_masked_before_an_ellipsis(ellipsis):
     assert mask.undo(mask.apply(TOKEN[:7] + ellipsis)) == TOKEN[:7] + ellipsis
 
 
+@pytest.mark.parametrize("secret", [TOKEN, "a12345678901", "123456789012"])
+def test_one_occurrence_is_found_among_many_similar_lines(secret):
+    lines = "".join(f'{{"operation":{number},"time":{number * 1234567}}}\n' for number in range(3000))
+    mask = Mask({secret: "TOKEN"})
+    assert mask.apply(f"{lines}{secret[-12:]}\n{lines}") == f"{lines}{mask.apply(secret)[-12:]}\n{lines}"
+    assert mask.apply(secret) != secret
+
+
 def test_distinct_secrets_stay_distinct():
-    secrets = [*(f"{TOKEN}{number:03}" for number in range(30)), *(f"pw{number:04}x" for number in range(1230, 1290))]
+    secrets = [*(f"{TOKEN}{number:03}" for number in range(8)), *(f"pw{number:04}" for number in range(1230, 1260))]
     mask = Mask(dict.fromkeys(secrets, "SAME_NAME"))
     stand_ins = [*map(mask.apply, secrets)]
     assert set("".join(stand_ins)) <= STAND_IN

@@ -14,6 +14,7 @@ import sys
 from binascii import crc32
 from collections.abc import Iterable, Iterator, Mapping
 from functools import cache, cached_property
+from itertools import chain
 from typing import Final, NamedTuple
 
 from .recognition import MIN_SECRET_CHARS, looks_random
@@ -26,6 +27,8 @@ MIN_DISTINCT_BYTES: Final = 4
 _SYMBOLS: Final = b"*%+^"
 """The bytes of stand-ins. JSON, XML, Python and the shell need no escapes for them."""
 _WORD_BYTES: Final = 8
+_DIGITS_TO_ZERO: Final = bytes.maketrans(b"123456789", b"0" * 9)
+_MIN_REPETITIVE_BYTES: Final = 1 << 16
 _ELLIPSES: Final = ("…".encode(), b"...")
 _SYNTAX: Final = rb'["\\\x00-\x1f\x7f-\xff]'
 """Parts of a secret never include these bytes, so replacing one cannot break a string, an escape or a character."""
@@ -127,8 +130,14 @@ class _Search:
 
     def __init__(self, texts: Iterable[bytes], abbreviated: Iterable[bytes]) -> None:
         texts = [*texts]
-        self._by_words = [text for text in texts if len(text) >= MIN_PART_BYTES and not re.search(_SYNTAX, text)]
-        self._words = {word for text in self._by_words for at in range(_WORD_BYTES) for word in _words(text, at)}
+        self._by_words = [
+            text
+            for text in texts
+            if len(text) >= MIN_PART_BYTES and not text.isdigit() and not re.search(_SYNTAX, text)
+        ]
+        self._words = {word for text in self._by_words for word in _all_words(text)}
+        self._word_shapes = {word for text in self._by_words for word in _all_words(text.translate(_DIGITS_TO_ZERO))}
+        self._word_shapes -= {*_words(b"0" * _WORD_BYTES, 0)}  # A part that has only digits is not replaced.
         self.by_beginning = sorted({*texts}.difference(self._by_words).union(abbreviated))
         """The texts that are found if they are complete or abbreviated."""
         self._beginnings = {text[:MIN_SECRET_CHARS] for text in self.by_beginning}
@@ -137,9 +146,16 @@ class _Search:
         for beginning in self._beginnings:
             if beginning in data:
                 yield from self._complete_or_abbreviated(beginning, data)
-        hits = self._words.intersection(_words(data, 0)) | self._words.intersection(_words(data, 4))
-        if hits:
+        if len(data) >= _MIN_REPETITIVE_BYTES and not self._may_have_part(data):
+            return
+        if hits := self._words.intersection(_words(data, 0)) | self._words.intersection(_words(data, 4)):
             yield from self._parts(hits, data)
+
+    def _may_have_part(self, data: bytes) -> bool:
+        """A quick test for histories and event logs, most of whose lines differ only in their digits."""
+        shapes = b"\n".join(set(data.translate(_DIGITS_TO_ZERO).split(b"\n")))
+        is_repetitive = len(shapes) < len(data) // _WORD_BYTES
+        return not is_repetitive or not self._word_shapes.isdisjoint(_all_words(shapes))
 
     def _complete_or_abbreviated(self, beginning: bytes, data: bytes) -> Iterator[_Match]:
         texts = [text for text in self.by_beginning if text.startswith(beginning)]
@@ -237,6 +253,11 @@ def _words(data: bytes, start: int) -> memoryview:
     """Return the consecutive words of the data from this position, as integers."""
     count = max(0, len(data) - start) // _WORD_BYTES
     return memoryview(data)[start : start + count * _WORD_BYTES].cast("Q")
+
+
+def _all_words(data: bytes) -> Iterator[int]:
+    """Return the words at every position."""
+    return chain.from_iterable(_words(data, start) for start in range(_WORD_BYTES))
 
 
 def _positions(part: bytes, data: bytes) -> Iterator[int]:

@@ -88,7 +88,7 @@ def test_check_writes_a_page_on_one_history(cli: Command) -> None:
     assert path.read_text() == INVALID
     result = cli("check", path, "--report", "nowhere/page.html")
     assert result.exit_code == BAD_INPUT
-    assert "--report nowhere/page.html: directory nowhere does not exist" in result.stderr
+    assert "nowhere/page.html: there is no directory nowhere" in result.stderr
 
 
 def test_non_linearizable_history_exits_1(cli: Command) -> None:
