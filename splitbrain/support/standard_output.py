@@ -19,7 +19,7 @@ def ignore_output_errors(*, masks_secrets: bool = False) -> None:
     This handles `splitbrain check … | head -1` and `2>&-`. `output_error` reports other errors, such as a full disk.
     """
     _reopen_closed_descriptors()
-    writer = _MaskingWriter if masks_secrets else io.BufferedWriter
+    writer: type[io.BufferedWriter] = _MaskingWriter if masks_secrets else io.BufferedWriter
     sys.stdout = _tolerant_stream(sys.stdout, 1, writer)
     sys.stderr = _tolerant_stream(sys.stderr, 2, writer)
 

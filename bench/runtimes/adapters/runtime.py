@@ -97,7 +97,6 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
     restart = 0  # The time that a server's restart takes; 0 means unknown.
     _assertions: Collector
     _log_watcher: LogWatcher
-    _log_limit: LogLimit | None = None
 
     def __init__(
         self,
@@ -127,7 +126,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             self._logs = config.logs or self._workspace.path
             self._backend = backend = new_backend(config, self._workspace)
             stack.callback(backend.mask.overwrite_logs, self._logs)  # Runs once all processes have ended.
-            stack.callback(lambda: self._log_limit and self._log_limit.close())
+            self._after_processes = stack.enter_context(ExitStack())
             stack.callback(backend.close)
             self._assertions = Collector(lambda: backend.clock.origin + backend.clock.now)
             backend.collect_assertions(self._assertions.deliver_from(CLIENTS))
@@ -500,7 +499,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         """Start the cluster and the clients, then reset the run's clock to 0."""
         if self._backend.simulator is None:  # The tracer has its own limit.
             logs = {name: server.log for name, server in self._servers.items()}
-            self._log_limit = LogLimit(logs, self._fail)
+            self._after_processes.enter_context(closing(LogLimit(logs, self._fail)))
         try:
             secrets = self._startup.start(setup_server=next(iter(self._sites)))
             self._sites = {name: replace(site, secrets=secrets) for name, site in self._sites.items()}

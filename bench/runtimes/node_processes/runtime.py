@@ -133,8 +133,10 @@ class LocalRuntime(BaseRuntime[FaultInjector]):
         self._previous_sigint_handler: Any = None
         self._startup_duration = 0
         self._end_time = 0
-        fail = partial(self._loop.call_soon_threadsafe, coordinator.fail)
-        self._log_limit = LogLimit({name: log(name) for name in servers}, fail)
+        self._log_limit = LogLimit(
+            {name: log(name) for name in servers},
+            lambda error: self._loop.call_soon_threadsafe(coordinator.fail, error),
+        )
 
     def __enter__(self) -> LocalRuntime:
         if threading.current_thread() is threading.main_thread():

@@ -19,7 +19,7 @@ class LogLimit:
     The thread cuts off whatever exceeds the limit, and calls `on_exceeded` once.
     """
 
-    def __init__(self, logs: Mapping[str, Path], on_exceeded: Callable[[LogLimitError], None]) -> None:
+    def __init__(self, logs: Mapping[str, Path], on_exceeded: Callable[[LogLimitError], object]) -> None:
         self._logs = logs
         self._on_exceeded = on_exceeded
         self._limit = quota(LOG_QUOTA)

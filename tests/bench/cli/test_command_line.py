@@ -305,15 +305,16 @@ def test_a_campaign_reports_its_results_when_the_disk_is_full(room: int, lost: s
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("text", "code"), [(VALID, BAD_INPUT), (INVALID, 1)])
-def test_lack_of_space_for_the_report_keeps_the_verdict(text: str, code: int) -> None:
+def test_lack_of_space_for_the_report_keeps_the_verdict(cli: Command, text: str, code: int) -> None:
     history("h.jsonl", text)
-    history("page.html", "an older one")
+    cli("check h.jsonl --report page.html")
+    older = Path("page.html").stat().st_ino, Path("page.html").read_bytes()
     with start(["check", "h.jsonl", "--report", "page.html"], before=file_size_limit(5000)) as process:
         out, err = process.communicate()
     assert process.returncode == code
     assert out.startswith("INVALID" if code == 1 else "VALID")
     assert err == "splitbrain: page.html: cannot be written: File too large\n"
-    assert Path("page.html").read_text() == "an older one"
+    assert (Path("page.html").stat().st_ino, Path("page.html").read_bytes()) == older
     assert sorted(os.listdir()) == ["h.jsonl", "page.html"]
 
 

@@ -272,7 +272,7 @@ def test_a_grading_that_is_interrupted_leaves_the_earlier_grades() -> None:
     Path("all/ada").mkdir(parents=True)
     ping_solution("pass", "all/bob")
     Path("grades").mkdir()
-    Path("grades/grades.csv").write_text("earlier")
+    Path("grades/grades.csv").write_text("submission,points,possible,earlier")
     Path("secret.py").write_text("""
 from splitbrain.bench.labs.cases.ping_pong import PING_PONG
 from splitbrain.bench.labs.lab import case
@@ -282,7 +282,7 @@ def pressed(run):
     raise KeyboardInterrupt
 """)
     assert main.run(["lab", "grade", "all", "--secret", "secret.py", "--jobs", "1"]) == 2
-    assert Path("grades/grades.csv").read_text() == "earlier"
+    assert Path("grades/grades.csv").read_text() == "submission,points,possible,earlier"
     assert [row[0] for row in csv.reader(Path("grades/unfinished.csv").read_text().splitlines())][1:] == ["ada"]
 
 
