@@ -52,12 +52,6 @@ def partitions_reject(system: System) -> bool:
     return system.lab is not None and system.lab.partitions_reject
 
 
-def starts_take_time(system: System) -> bool:
-    """Whether a server runs the user's own startup code. A Python node is ready at once."""
-    model = system.fault_model
-    return model.foreign or model.sockets or bool(system.program)
-
-
 def may_drop_requests(system: System) -> bool:
     """Whether a correct server may leave a request unanswered, and its client neither notices nor retries."""
     return bool(system.program)

@@ -24,7 +24,7 @@ from splitbrain.nemesis.planning.outages import OUTAGE_LIMIT_FACTOR
 from splitbrain.nemesis.search_tuning import HOT_INTERVAL_NS
 from splitbrain.systems.random_streams import stream
 from splitbrain.systems.system import DEFAULT_LIVENESS_NS, System
-from splitbrain.systems.traits import has_verified_declaration, serves_during_faults, starts_take_time
+from splitbrain.systems.traits import has_verified_declaration, serves_during_faults
 
 from ..definition.catalogue import is_users
 from ..definition.generators import Generator, Limit, Stagger, TimeLimit, Timetable
@@ -130,7 +130,7 @@ def _startup_wait(test: Test, system: System, length: int, *, real_time: bool) -
     """Return None if the run never waits: its requests are fixed, the user limits its real time, or it need not."""
     model = system.fault_model
     is_fixed = test.requests or (real_time and not test.open_ended)
-    if is_fixed or not (starts_take_time(system) and serves_during_faults(model)):
+    if is_fixed or not serves_during_faults(model):
         return None
     limit = model.liveness or DEFAULT_LIVENESS_NS
     return StartupWait(test.servers, length, model.failover, limit)

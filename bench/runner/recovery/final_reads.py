@@ -14,8 +14,8 @@ from ...checking.runs.writes import is_reading_transaction
 from ...definition.generators import DONE, Context, Done, Each, Generator, Request, Step, Update, Wait
 from .liveness import retry_pause
 
-BULK_READS: Final = ("multi_get", "poll")
-"""Reads of the bundled workloads that `Workload.changes_nothing` does not know."""
+BULK_READS: Final = ("multi_get", "poll", "drain")
+"""Final reads of the bundled workloads that `Workload.changes_nothing` does not know. A drain reads a whole queue."""
 
 
 class FinalReads:

@@ -6,9 +6,10 @@ The run continues at their first success. Faults that are active meanwhile end a
 
 A fault during a short restart is a good test, so the run waits only after some time without a success:
 
-    after                                                      it waits
-    the first start, or a restart that stops a slow system     almost at once
-    any other restart                                          after `patience` without faults
+    after                                 it waits
+    the first start                       after a moment without faults, or the time for an election
+    a restart that stops a slow system    almost at once
+    any other restart                     after `patience` without faults
 
 A system is *slow* if one of its starts has taken longer than that `patience`.
 """
@@ -28,6 +29,8 @@ BRIEF_PATIENCE_SHARE: Final = 1 / 50
 MIN_PATIENCE_NS: Final = 500 * MILLISECOND
 MIN_BRIEF_PATIENCE_NS: Final = 100 * MILLISECOND
 """The two delays before a wait, as shares of the fault phase, and their minimums."""
+PATIENCE_UNDER_FAULTS: Final = 3
+"""Faults may follow each other without a gap, so they delay a wait by at most this factor."""
 MIN_PAUSE_NS: Final = 50 * MILLISECOND
 MAX_PAUSE_NS: Final = SECOND
 """The range of the pause between two requests of a wait."""
@@ -53,6 +56,7 @@ class StartupWait:
         """How many starting servers can stop the whole system."""
         self._patience = max(MIN_PATIENCE_NS, int(length * PATIENCE_SHARE), 2 * (failover or 0))
         self._brief_patience = max(MIN_BRIEF_PATIENCE_NS, int(length * BRIEF_PATIENCE_SHARE))
+        self._first_patience = max(self._brief_patience, 2 * (failover or 0))
         self._limit = limit
         self._now = 0
         self._active: dict[int, Unit] = {}
@@ -95,9 +99,11 @@ class StartupWait:
             return None
         if self.since is not None:
             return max(self.since, self._last_restart_at) + self._limit
-        if not self._has_served or (self._is_slow and len(self._restarted) >= self._essential_count):
+        if self._is_slow and len(self._restarted) >= self._essential_count:
             return self._started_at + self._brief_patience
-        return None if self._active else self._now + max(0, self._patience - self._time_without_faults)
+        latest = self._started_at + PATIENCE_UNDER_FAULTS * self._patience
+        patience = self._patience if self._has_served else self._first_patience
+        return latest if self._active else min(latest, self._now + max(0, patience - self._time_without_faults))
 
     def fault_began(self, unit: Unit) -> None:
         if unit.fault.family in OUTAGE_CAUSES:

@@ -315,7 +315,8 @@ def test_faults_planned_after_the_end_of_the_workload_are_not_injected() -> None
 
 
 def test_heal_waits_for_open_operations_and_the_time_limit_holds() -> None:
-    runtime = ScriptedRuntime(lambda op: (900 * MILLISECOND, Completed(op.operation, "ok", 7)))
+    # The first response is quick, because a slow start would not count against the limit.
+    runtime = ScriptedRuntime(lambda op: (900 * MILLISECOND if op.operation else 1, Completed(op.operation, "ok", 7)))
     _, events = drive(runtime, example(operations=1000, time=2 * SECOND))
     heal = next(event.time for event in events if isinstance(event, NemesisEvent))
     before = [event for event in events if event.time < heal]

@@ -82,7 +82,7 @@ TABLE = {
     "g_set":            (types.SET,           INVALID,    INVALID,    LIVENESS,   INVALID,    IDEMPOTENT, LIVENESS),
     "broadcast":        (types.SET,           INVALID,    INVALID,    LIVENESS,   INVALID,    IDEMPOTENT, LIVENESS),
     "causal_broadcast": (types.SET,           INVALID,    INVALID,    LIVENESS,   INVALID,    IDEMPOTENT, LIVENESS),
-    "queue":            (types.QUEUE,         INVALID,    INVALID,    LIVENESS,   REDELIVERY, REDELIVERY, UNKNOWN),
+    "queue":            (types.QUEUE,         INVALID,    INVALID,    LIVENESS,   REDELIVERY, REDELIVERY, LIVENESS),
     "kafka":            (types.LOGS,          INVALID,    INVALID,    LIVENESS,   INVALID,    INVALID,    LIVENESS),
     "maelstrom_kafka":  (types.batched_logs,  INVALID,    INVALID,    LIVENESS,   INVALID,    INVALID,    LIVENESS),
     "watch":            (types.change_stream, INVALID,    INVALID,    LIVENESS,   INVALID,    INVALID,    UNKNOWN),
