@@ -43,7 +43,6 @@ from .templates import (
     Template,
     names_with_prefix,
     templates_of,
-    unprefixed_programs,
 )
 from .workload import workload_of
 
@@ -139,14 +138,16 @@ def _share_image(builder: Service, service: Service, project: Project) -> bool:
 
 
 def _with_tests(loaded: _LoadedProject, template_name: str) -> System:
-    templates = {
-        name: template for name, template in loaded.templates.items() if names_with_prefix(template, *UNDER_FAULTS)
-    }
-    if not templates:
+    templates = loaded.templates
+    without_driver = [name for name, template in templates.items() if not names_with_prefix(template, *UNDER_FAULTS)]
+    if len(without_driver) == len(templates):
         raise UsageError(
             "no test program drives the services: add an executable file such as tests/parallel_driver_order "
             "(`splitbrain new --kind compose` writes an example), or test a database with --workload"
         )
+    if without_driver:
+        tests = ", ".join(templates[without_driver[0]])
+        raise UsageError(f"{tests} would never run, because the template {without_driver[0]} has no driver: add one")
     template_name = template_name if template_name in templates else next(iter(templates))
     template = templates[template_name]
     options = {**_options_of(loaded), **({TEMPLATE_OPTION: tuple(templates)} if len(templates) > 1 else {})}
@@ -343,12 +344,8 @@ def _limitation_notes(loaded: _LoadedProject) -> Iterator[str]:
 
 def _skipped_test_notes(loaded: _LoadedProject, chosen: str) -> Iterator[str]:
     """Yield notes on tests that the user may expect to run, but that do not."""
-    if strays := unprefixed_programs(loaded.project.tests):
-        yield f"not run, because the name has no prefix such as {EVENTUALLY}: {', '.join(strays)}"
     for name, template in loaded.templates.items():
-        if not names_with_prefix(template, *UNDER_FAULTS):
-            yield f"not run, because the template {name} has no driver: {', '.join(template)}"
-        elif name != chosen:
+        if name != chosen:
             yield f"not run without -o {TEMPLATE_OPTION}={name}: {', '.join(template)}"
     if not names_with_prefix(loaded.templates[chosen], EVENTUALLY, FINALLY):
         yield (

@@ -7,6 +7,7 @@ programs afterwards, and `helper_` files never. docs/reference/applications.md h
 import os
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
+from difflib import get_close_matches
 from pathlib import Path, PurePosixPath
 from typing import Final
 
@@ -42,15 +43,22 @@ Template = Mapping[str, TestProgram]
 def templates_of(folder: Path, containers: Mapping[str, Container]) -> dict[str, Template]:
     """The templates in a folder of the project and in the services, by their names.
 
-    The folder may be a template itself. Raises UsageError for a test program that cannot be run.
+    The folder may be a template itself. Raises UsageError for a test program that cannot be run, and for a program
+    among the tests whose name has no prefix.
     """
     templates: dict[str, dict[str, TestProgram]] = {}
     found = list(_in_folder(folder))
     for service in containers:
         found += _in_service(service, containers)
 
+    with_tests = {template for template, program in found if PurePosixPath(program.path).name.startswith(PREFIXES)}
     for template, program in found:
         name = PurePosixPath(program.path).name
+        if not name.startswith(PREFIXES):
+            is_among_tests = template in with_tests or (with_tests and program.file.parent == folder)
+            if is_among_tests and os.access(program.file, os.X_OK):
+                raise UsageError(_unprefixed_message(program.path, name))
+            continue
         if not os.access(program.file, os.X_OK):
             raise UsageError(f"the test {program.path} cannot be run: make it executable with `chmod +x`")
         programs = templates.setdefault(template, {})
@@ -63,15 +71,14 @@ def names_with_prefix(template: Template, *prefixes: str) -> list[str]:
     return [name for name in template if name.startswith(prefixes)]
 
 
-def unprefixed_programs(folder: Path) -> list[str]:
-    """The programs in the folder of the tests whose names have no prefix, perhaps by mistake."""
-    files = (file for file in sorted(folder.glob("*")) if file.is_file() and os.access(file, os.X_OK))
-    return [file.name for file in files if not file.name.startswith((*PREFIXES, HELPER))]
+def _unprefixed_message(path: str, name: str) -> str:
+    (prefix,) = get_close_matches(name[: len(EVENTUALLY)], PREFIXES, 1, cutoff=0)
+    return f"{path} would never run: start its name with a prefix such as {prefix}, or with {HELPER} if it is no test"
 
 
 def _in_folder(folder: Path) -> Iterator[tuple[str, TestProgram]]:
     for file in (*sorted(folder.glob("*")), *sorted(folder.glob("*/*"))):
-        if _is_test(file.parent.name, file.name, file):
+        if _may_be_test(file.parent.name, file.name, file):
             yield file.parent.name, TestProgram(HOST_SERVICE, str(file), file)
 
 
@@ -80,12 +87,12 @@ def _in_service(service: str, containers: Mapping[str, Container]) -> Iterator[t
     for template in _names_in(container, CONTAINER_TEMPLATES_FOLDER):
         for name in _names_in(container, f"{CONTAINER_TEMPLATES_FOLDER}/{template}"):
             path = f"{CONTAINER_TEMPLATES_FOLDER}/{template}/{name}"
-            if (file := _host_path(container, path)) and _is_test(template, name, file):
+            if (file := _host_path(container, path)) and _may_be_test(template, name, file):
                 yield template, TestProgram(service, path, file)
 
 
-def _is_test(template: str, name: str, file: Path) -> bool:
-    return name.startswith(PREFIXES) and not template.startswith((HELPER, "__pycache__")) and not file.is_dir()
+def _may_be_test(template: str, name: str, file: Path) -> bool:
+    return not name.startswith((HELPER, ".")) and not template.startswith((HELPER, "__pycache__")) and not file.is_dir()
 
 
 def _names_in(container: Container, folder: str) -> list[str]:

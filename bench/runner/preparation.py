@@ -35,6 +35,7 @@ from ..runtimes.network_advice import network_advice
 from ..runtimes.nodes.host import messages_of
 from ..runtimes.provenance import Provenance, commits_of
 from ..runtimes.registry import kind_of
+from .declared_names import require_known_messages
 from .plan_kind import plan_kind
 from .prepared_run import PreparedRun, deploy
 lazy from ..definition.user_files import hashes, named_paths
@@ -56,6 +57,7 @@ def prepare(
     if plan is None:
         test = with_loaded_schedule(test, deployment)
         require_rejections(abilities, test.schedule)  # Not every mode has partitions that reject connections.
+        require_known_messages(test, system, deployment)
         families(test, system, deployment, kind)  # Raises for faults that the system or the mode cannot have.
         return PreparedRun(
             test, system, workload, deployment, _generate_plan(test, system, workload, deployment, kind), kind
@@ -173,7 +175,7 @@ def _resolved(test: Test) -> tuple[System, Workload, RuntimeKind]:
 
 
 def _require_declared_operations(schedule: Iterable[Fault], model: FaultModel) -> None:
-    declared = model.admin if model.foreign else {}
+    declared = model.admin
     for fault in schedule:
         if declared and fault.family in OPERATIONS and fault.type not in ("", *declared):
             raise UsageError(f"fault {fault.unit}: no operation {fault.type!r}: choose from {', '.join(declared)}")

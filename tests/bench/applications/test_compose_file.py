@@ -205,16 +205,31 @@ def test_the_notes_say_what_differs_from_docker(project: Path) -> None:
     assert "--wd=/app" in container.entry
 
 
-def test_the_notes_name_each_test_that_does_not_run(project: Path) -> None:
-    names = ("eventualy_paid", "helper_h", "a/anytime_a", "a/finally_a", "b/anytime_b", "checks/finally_c")
+def write_tests(project: Path, *names: str) -> None:
     write(
         project, {"compose.yaml": "services: {app: {build: ., command: x}}"} | {f"tests/{each}": "" for each in names}
     )
-    assert system_of("compose.yaml", {}, None).fault_model.note.split("; ")[1:] == [
-        "not run, because the name has no prefix such as eventually_: eventualy_paid",
-        "not run without -o template=b: anytime_b",
-        "not run, because the template checks has no driver: finally_c",
-    ]
+
+
+def test_the_notes_name_the_tests_of_other_templates(project: Path) -> None:
+    write_tests(project, "a/anytime_a", "a/finally_a", "a/helper_h", "b/anytime_b", "tools/deploy")
+    notes = system_of("compose.yaml", {}, None).fault_model.note.split("; ")
+    assert notes[1:] == ["not run without -o template=b: anytime_b"]
+
+
+@pytest.mark.parametrize(
+    ("names", "message"),
+    [
+        (("anytime_a", "eventualy_paid"), "eventualy_paid would never run: .* such as eventually_"),
+        (("a/anytime_a", "a/finaly_paid"), "finaly_paid would never run: .* such as finally_"),
+        (("a/anytime_a", "eventualy_paid"), "eventualy_paid would never run"),
+        (("a/anytime_a", "checks/finally_c"), "finally_c would never run, because the template checks has no driver"),
+    ],
+)
+def test_a_test_that_would_never_run_is_refused(names: tuple[str, ...], message: str, project: Path) -> None:
+    write_tests(project, *names)
+    with pytest.raises(UsageError, match=message):
+        system_of("compose.yaml", {}, None)
 
 
 def test_a_job_starts_before_services_that_may_count_on_it(project: Path) -> None:
