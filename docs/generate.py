@@ -8,7 +8,7 @@ import inspect
 import re
 import sys
 import tempfile
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from importlib import import_module
 from pathlib import Path
@@ -18,7 +18,6 @@ from unittest.mock import patch
 import click
 
 import splitbrain
-from splitbrain.bench.checking.command_result import RUNS_PER_INCONCLUSIVE
 from splitbrain.bench.cli.commands import COMMANDS, cli
 from splitbrain.bench.cli.new import TEMPLATES
 from splitbrain.bench.definition import catalogue
@@ -30,7 +29,6 @@ from splitbrain.nemesis.family import FAMILIES
 from splitbrain.nemesis.partitions import SHAPES
 from splitbrain.nemesis.selection import PATTERNS
 from splitbrain.reports.counterexample.glossary import MEANINGS, TRANSACTION_MEANINGS
-from splitbrain.reports.model.pass_rule import TOLERATED
 from splitbrain.systems.external.declare import DEFAULT_TOLERANCE, MINORITY
 
 DOCS = Path(__file__).resolve().parent
@@ -189,18 +187,6 @@ def transaction_anomalies() -> str:
     return _anomaly_table(TRANSACTION_MEANINGS)
 
 
-def tolerated_reasons() -> str:
-    quotas = {scope: f"up to {1 / runs:.0%}" for scope, runs in RUNS_PER_INCONCLUSIVE.items()}
-
-    def cells(scopes: Collection[str]) -> tuple[str, ...]:
-        series, campaign = (quotas[scope] if scope in scopes else "no" for scope in ("series", "campaign"))
-        return series, campaign, series if "series" in scopes else campaign, "yes" if "shrunk test" in scopes else "no"
-
-    rows = ((", ".join(f"`{code}`" for code in codes), *cells(scopes)) for scopes, codes in TOLERATED.items())
-    commands = ("`run --seeds`, `--until-failure`, `versions`", "campaign", "pytest", "test with explicit `requests`")
-    return _table(("`reason_code`", *commands), (*rows, ("any other code, or an unconfirmed failure", *cells(()))))
-
-
 def _anomaly_table(meanings: Mapping[str, str]) -> str:
     rows = [
         (anomaly_name(name), meaning, f"`{name}`" if name in ANOMALIES else "") for name, meaning in meanings.items()
@@ -214,7 +200,6 @@ PARTS: dict[str, Callable[[], str]] = {
         *(commands, api),
         *(faults, faults_by_mode, shapes),
         *(levels, anomalies, transaction_anomalies),
-        tolerated_reasons,
     )
 }
 

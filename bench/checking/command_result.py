@@ -1,22 +1,21 @@
 """Turns the runs of a command into its result. Series, searches, campaigns, `versions` and test suites all use it.
 
 `decision.py` decides one run, and `reports/model/pass_rule.py` lists the inconclusive runs that a command may tolerate.
-This module adds how many: up to half of the runs of a series, and a fifth of those of a campaign.
+This module adds two rules: at most a fifth of the runs are inconclusive, and whatever is declared is reached.
 """
 
 from collections import Counter
-from collections.abc import Iterable, Sequence
-from typing import Final, Literal, NamedTuple
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Final, NamedTuple
 
 from splitbrain.reports.formatting.text import pluralize
 from splitbrain.reports.model.pass_rule import Outcome, permits_pass
+from splitbrain.reports.model.run_counts import RunCounts
 
 from ..exit_codes import INVALID, NOT_A_PASS, VALID, exit_code_for, worst
 
-RUNS_PER_INCONCLUSIVE: Final = {"series": 2, "campaign": 5}
+RUNS_PER_INCONCLUSIVE: Final = 5
 """One in this many runs may be inconclusive."""
-
-Command = Literal["series", "campaign", "test suite"]
 
 
 class Runs(NamedTuple):
@@ -43,20 +42,25 @@ class CommandResult(NamedTuple):
     reason: str = ""
 
 
-def result_of(runs: Iterable[Runs], command: Command) -> CommandResult:
-    """Return the result of a command that has made these runs."""
+def result_of(runs: Iterable[Runs], tested: Mapping[str, RunCounts] = frozendict()) -> CommandResult:
+    """Return the result of a command that has made these runs. `tested` has their summed counts, by system name."""
     runs = list(runs)
-    if command == "test suite":  # It fails only if both a series and a campaign would.
-        series = result_of(runs, "series")
-        return series if series.exit_code == VALID else result_of(runs, "campaign")
-    blocking = [each for each in runs if not (each.is_known or permits_pass(each.outcome, command))]
-    reason = _exceeded_quota(runs, command)
+    blocking = [each for each in runs if not (each.is_known or permits_pass(each.outcome))]
+    reason = _exceeded_quota(runs) or _unreached(tested)
     codes = [exit_code_for(each.outcome.grade) for each in blocking]
     return CommandResult(worst([*codes, NOT_A_PASS if reason else VALID]), reason)
 
 
-def _exceeded_quota(runs: Sequence[Runs], command: Literal["series", "campaign"]) -> str:
-    share = 1 / RUNS_PER_INCONCLUSIVE[command]
+def _unreached(tested: Mapping[str, RunCounts]) -> str:
+    """Name the declared things that no run has reached, although the runs had a fair chance."""
+    for system, counts in sorted(tested.items()):
+        if missed := [caveat for caveat in counts.missed if caveat.had_fair_chance]:
+            more = f" (and {len(missed) - 1:,} more)" if missed[1:] else ""
+            return f"no run of {system} reached {missed[0].subject}{more}"
+    return ""
+
+
+def _exceeded_quota(runs: Sequence[Runs]) -> str:
     totals: Counter[int] = Counter()
     inconclusive: Counter[int] = Counter()
     for each in runs:
@@ -71,12 +75,16 @@ def _exceeded_quota(runs: Sequence[Runs], command: Literal["series", "campaign"]
         subject = pluralize(totals[test], "run") + (f" of {name}" if name else "")
         if not any(exit_code_for(each.outcome.grade) in (VALID, INVALID) for each in own_runs):
             return _without_verdict(own_runs, subject)
-        allowed = max(1, share * totals[test])  # A small test may have one, if other tests make up for it.
-        if inconclusive[test] > allowed:
+        if inconclusive[test] > _quota(totals[test]):
             return f"too many runs are inconclusive ({inconclusive[test]:,} of {subject})"
-    if inconclusive.total() > share * totals.total():
+    if inconclusive.total() > _quota(totals.total()):
         return f"too many runs are inconclusive ({inconclusive.total():,} of {totals.total():,})"
     return ""
+
+
+def _quota(run_count: int) -> int:
+    """A short series may have one inconclusive run. Otherwise a correct system would need lucky seeds."""
+    return max(1, run_count // RUNS_PER_INCONCLUSIVE)
 
 
 def _without_verdict(runs: Sequence[Runs], subject: str) -> str:

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
-from splitbrain.reports.model.pass_rule import scopes_of
+from splitbrain.reports.model.pass_rule import TOLERATED
 from splitbrain.reports.model.reason_codes import InconclusiveReason
 lazy from splitbrain.reports.model.record import Grade, RunRecord
 
@@ -71,7 +71,7 @@ class Decision(Struct, frozen=True):
     unconfirmed_failure: str = ""
 
     def applied_to(self, record: RunRecord) -> RunRecord:
-        """Return the record of a run whose provisional failure the control runs have left unconfirmed."""
+        """Return the record of a run that further runs have made inconclusive."""
         return replace(
             record,
             grade=self.grade,
@@ -111,13 +111,8 @@ def decide(observed: Sequence[Observed], reasons: Sequence[InconclusiveReason] =
 
 
 def least_tolerated(reasons: Sequence[InconclusiveReason]) -> InconclusiveReason | None:
-    """Return the first reason that blocks a campaign, or else the first that blocks a series, or else the first."""
-
-    def tolerance(reason: InconclusiveReason) -> tuple[bool, bool]:
-        scopes = scopes_of(reason.code)
-        return "campaign" in scopes, "series" in scopes
-
-    return min(reasons, key=tolerance, default=None)
+    """Return the first reason that no command tolerates, or else the first."""
+    return min(reasons, key=lambda reason: reason.code in TOLERATED, default=None)
 
 
 def _summary(failures: Sequence[Observed]) -> str:

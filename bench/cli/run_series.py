@@ -18,7 +18,7 @@ from ..campaign.seed_series import SeriesRunner
 from ..campaign.tracking.triage import Triage
 from ..definition.recorded_walk import is_reduced
 from ..definition.test import Test
-from ..exit_codes import BAD_INPUT, VALID, worst
+from ..exit_codes import BAD_INPUT, worst
 from ..pipeline.run import RunResult
 from ..runner.replay_command import duration
 from ..search.disabled_strategies import disabled_strategy_notes
@@ -89,9 +89,7 @@ def run_many(job: Job, series: Series, seed_note: str) -> RunResult | None:
 def _junit(name: str, series: Series, interrupted: bool) -> str:
     """Render JUnit XML that agrees with the exit code."""
     groups = failure_groups_of(series.tally, _directory_of)
-    are_tolerated = series.tally.result("series").exit_code == VALID
-    is_inconclusive = any(group.is_inconclusive for group in groups) and not are_tolerated
-    reason = "a run was inconclusive" if is_inconclusive else ""
+    reason = series.tally.result().reason
     return junit_of(name, Triage(series.tally, groups, inconclusive_reason=reason), interrupted=interrupted)
 
 

@@ -30,7 +30,6 @@ from ..campaign.execution.row import NOT_STARTED, ResultRow
 from ..campaign.grouping.tally import Tally
 from ..campaign.output.terminal import format_verdict_counts, ignored_lines, totals
 from ..campaign.output.totals_table import totals_table
-from ..checking.command_result import RUNS_PER_INCONCLUSIVE
 from ..definition.catalogue import declared_name
 from ..exit_codes import INVALID, NOT_A_PASS, VALID, worst
 from ..secondary_failures import secondary_failure_lines
@@ -93,7 +92,7 @@ class Series:
 
     @property
     def exit_code(self) -> int:
-        return worst([self.tally.result("series").exit_code, VALID if self.is_complete else NOT_A_PASS])
+        return worst([self.tally.result().exit_code, VALID if self.is_complete else NOT_A_PASS])
 
     def on_result(self, row: ResultRow) -> None:
         """Buffer a result until all earlier seeds are shown. Raises ContractError if the first run did not start."""
@@ -126,7 +125,6 @@ class Series:
         """Print the results that are still buffered behind an unfinished run, and then the totals."""
         for _, row in sorted(self._buffered.items()):
             self._show(row)
-        self._print(self._campaign_hint())
         if self._verbose:
             show([*totals(self.tally, verbose=True), Line(format_verdict_counts(self.tally), "strong")])
             return
@@ -145,13 +143,6 @@ class Series:
         """Print a heading for the failure's trace, if lines about other seeds could be mistaken for one."""
         if self._has_output:
             self._print([Line(""), Line(f"Seed {failure.seed} failed:", "strong")])
-
-    def _campaign_hint(self) -> list[Line]:
-        """Suggest `campaign`, which tolerates a few inconclusive runs, if only those keep this series from passing."""
-        if not self.is_complete or self.exit_code == VALID or self.tally.result("campaign").exit_code != VALID:
-            return []
-        advice = f"`splitbrain campaign` allows up to {1 / RUNS_PER_INCONCLUSIVE['campaign']:.0%} of them"
-        return [Line(f"note: these inconclusive runs give exit code {NOT_A_PASS}; {advice}", "dim")]
 
     def _show(self, row: ResultRow) -> None:
         """Count a run and print it if it is listed. Seeds after the one that ends --until-failure are ignored."""

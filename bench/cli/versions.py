@@ -24,6 +24,7 @@ from splitbrain.systems.database import programs_of
 
 from ..campaign.grouping.versions import VersionTally, comparisons
 from ..checking.command_result import result_of
+from ..definition.recorded_walk import is_reduced
 from ..definition.test import Test
 from ..exit_codes import INVALID, NOT_A_PASS, VALID, worst
 from ..pipeline.run import Recording, run
@@ -96,7 +97,9 @@ def command(
                 click.echo(printable(f"{tally.label}, run {attempt} of {runs} did not start: {error}"), err=True)
                 continue
             record = assessment.result.record
-            tally.add(assessment.result, checks, is_passed=assessment.status == "passed")
+            # A shrunk test may be inconclusive by design. `_require_evidence` examines all of its runs together.
+            is_passed = assessment.status == "passed" or (is_reduced(assessment.result.test) and permits_pass(record))
+            tally.add(assessment.result, checks, is_passed=is_passed)
             verdict = f"{verdict_name(record.grade)}, {record.sentence:.110}"
             click.echo(printable(f"{tally.label}, run {attempt} of {runs}: {verdict}"), err=True)
             if assessment.result.was_stopped:
@@ -113,7 +116,7 @@ def command(
             *(Line(f"A failed run of {each.label}: {display_path(each.example)}") for each in tallies if each.example),
         ]
     )
-    result = result_of((each for number, tally in enumerate(tallies) for each in tally.outcomes(number)), "series")
+    result = result_of(each for number, tally in enumerate(tallies) for each in tally.outcomes(number))
     if result.exit_code == INVALID:
         return INVALID
     unmet = [f"{each.label} was not tested, because {each.unmet_need}." for each in tallies if each.unmet_need]

@@ -25,7 +25,7 @@ from ..runner.main_loop import EventRecorder, drive, live_checker_for
 from ..runner.operation_times import narrowed
 from ..runner.prepared_run import PreparedRun
 from ..runner.progress import Progress
-from ..runner.run_record import group_name_warnings, warnings_of
+from ..runner.run_record import warnings_of
 from ..runner.runner import Runner
 from ..runtimes.kind import RuntimeConfig
 from ..runtimes.nested_loop import own_loop
@@ -146,7 +146,6 @@ def execute_test(
             finished = with_failed_programs(finished)
         timing = _timing_of(finished, events.events, chosen_faults)
         warnings = (
-            *group_name_warnings(system, prepared.deployment),
             *warnings_of(test, system, finished, live_checker, has_monitors),
             *lints(history, trust_outcomes=has_bundled_client(test.system, system), paused=timing.pauses),
         )

@@ -19,10 +19,10 @@ from msgspec.structs import replace
 from splitbrain.checkers.models.values import on_key
 from splitbrain.errors import UsageError
 from splitbrain.histories.operation import Operation
-from splitbrain.reports.model.pass_rule import permits_pass
+from splitbrain.reports.model.pass_rule import UNTESTED_FAULTS
 from splitbrain.reports.model.run_counts import ADMIN_PREFIX, CLEAN_SHUTDOWN, SERVED_AFTER_FAULTS, RunCounts
 
-from ..checking.command_result import RUNS_PER_INCONCLUSIVE
+from ..checking.command_result import Runs, result_of
 from ..checking.runs.writes import was_served
 from ..definition.choices import REFUSABLE_SIZES, chosen_sizes, with_workload
 from ..definition.generators import Request
@@ -47,23 +47,32 @@ def unmet_need(results: Sequence[RunResult], needs: Collection[str] = ()) -> str
 
     if not any(each.succeeded for each in counts):
         return "no request succeeds"
+    if problem := unanswered_request(shrunk):
+        return problem
     for index in _unserved_requests(shrunk):
         request = shrunk[0].test.requests[index]
-        if not _was_refused(index, shrunk):
-            return f"its {request.f}{on_key(request.key)} is never served, even after the faults"
         if not any(_serves_after_faults(request.f, result) for result in whole):
             return f"every {request.f} is refused after the faults"
     if problem := _unmet_service(results, needs):
         return problem
 
-    unchecked = [result for result in whole if _is_unchecked(result)]
-    if len(unchecked) > len(whole) // RUNS_PER_INCONCLUSIVE["campaign"]:
-        return f"{len(unchecked)} of its runs are inconclusive: {unchecked[0].record.sentence}"
+    # A fix may leave the faults without an effect. Such a run counts against the quota only if all are like it.
+    counted = [result.record for result in whole if result.record.reason_code not in UNTESTED_FAULTS]
+    if counted and result_of(map(Runs, counted)).exit_code:
+        inconclusive = [record for record in counted if record.grade != "valid"]
+        return f"{len(inconclusive)} of its runs are inconclusive: {inconclusive[0].sentence}"
     # The faults of a shrunk test may be too short to overlap an operation of the whole workload.
-    with_shrunk_faults = (result for result in whole if schedule and result.test.schedule == schedule)
-    is_checked = any(permits_pass(result.record, "series") for result in with_shrunk_faults)
+    is_checked = any(schedule and result.test.schedule == schedule for result in whole)
     if whole and not (is_checked or any(result.grade == "valid" for result in results)):
         return f"all its runs are inconclusive: {whole[0].record.sentence}"
+    return ""
+
+
+def unanswered_request(shrunk: Sequence[RunResult]) -> str:
+    """Describe an explicit request that got no proper response in any of these runs, or return ""."""
+    for index in _unanswered_requests(shrunk):
+        request = shrunk[0].test.requests[index]
+        return f"its {request.f}{on_key(request.key)} is never served, even after the faults"
     return ""
 
 
@@ -110,17 +119,25 @@ def stored_service(needs: Iterable[str], *, is_comparable: bool = True) -> int:
 def further_chances(results: Sequence[RunResult], run: Run, needs: Collection[str] = ()) -> Iterator[RunResult]:
     """Yield up to four more runs of a shrunk test, while a request remains unserved or no run is valid."""
     shrunk = [result for result in results if is_reduced(result.test)]
-    for chance in (_with_more_time, _after_faults, _with_retries):
-        unanswered = [index for index in _unserved_requests(shrunk) if not _was_refused(index, shrunk)]
-        if unanswered:
-            result = run(chance(shrunk[0].test, unanswered))
-            yield result
-            if is_reduced(result.test):  # Control runs replace a test whose size the system refuses.
-                shrunk.append(result)
+    for result in retries(shrunk, run):
+        yield result
+        if is_reduced(result.test):
+            shrunk.append(result)
     has_refusal = any(_was_refused(index, shrunk) for index in _unserved_requests(shrunk))
     if shrunk and (has_refusal or _unmet_service(results, needs) or all(each.grade != "valid" for each in shrunk)):
         test = shrunk[0].test
         yield run(with_default_sizes(with_workload(test), _refusable_sizes(test)))
+
+
+def retries(shrunk: Sequence[RunResult], run: Run) -> Iterator[RunResult]:
+    """Yield up to three more runs of a test with explicit requests, while one of them remains unanswered."""
+    shrunk = [*shrunk]
+    for chance in (_with_more_time, _after_faults, _with_retries):
+        if unanswered := _unanswered_requests(shrunk):
+            result = run(chance(shrunk[0].test, unanswered))
+            yield result
+            if is_reduced(result.test):  # Control runs replace a test whose size the system refuses.
+                shrunk.append(result)
 
 
 def _unmet_service(results: Sequence[RunResult], needs: Collection[str]) -> str:
@@ -145,18 +162,16 @@ def _counts_of(results: Iterable[RunResult]) -> list[RunCounts]:
     return [result.record.tested or RunCounts() for result in results]
 
 
-def _is_unchecked(result: RunResult) -> bool:
-    """Whether a checker could not decide, or the system stopped working, for example after a restart."""
-    is_unrecovered = result.grade != "valid" and bool(result.record.tested and result.record.tested.unrecovered)
-    return is_unrecovered or result.grade == "unknown" or not permits_pass(result.record, "shrunk test")
-
-
 def _unserved_requests(shrunk: Sequence[RunResult]) -> list[int]:
     """Return the indexes of a shrunk test's requests that succeeded in none of its runs. The first is the recorded."""
     if not shrunk or shrunk[0].test.plan or shrunk[0].test.trace:  # These fix the timing of the requests.
         return []
     served = {index for result in shrunk for index, op in _operations(result).items() if op.outcome == "ok"}
     return [index for index in range(len(shrunk[0].test.requests)) if index not in served]
+
+
+def _unanswered_requests(shrunk: Sequence[RunResult]) -> list[int]:
+    return [index for index in _unserved_requests(shrunk) if not _was_refused(index, shrunk)]
 
 
 def _was_refused(index: int, shrunk: Sequence[RunResult]) -> bool:

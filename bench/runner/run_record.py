@@ -18,11 +18,11 @@ from splitbrain.reports.metrics.crash_points import describe_locations, last_fau
 from splitbrain.reports.metrics.suspension import stall_before_crash
 from splitbrain.reports.model.failure import IGNORED_PREFIX
 from splitbrain.reports.model.origin import LIVENESS
-from splitbrain.reports.model.pass_rule import scopes_of
+from splitbrain.reports.model.pass_rule import TOLERATED
 from splitbrain.reports.model.reason_codes import CHECKER_ERROR, FAILED_AFTER_START, InconclusiveReason
 from splitbrain.reports.model.record import NO_PROMISE, Crash, Doubt, Finding, Grade, RunRecord
 from splitbrain.reports.model.server_record import ServerRecord
-from splitbrain.systems.system import Deployment, System
+from splitbrain.systems.system import System
 
 from ..checking.decision import Decision, Observed, decide, least_tolerated
 from ..checking.grades import CheckerError, format_guarantees, history_reasons, pass_reason
@@ -33,11 +33,11 @@ from ..checking.runs.inconclusive import inconclusive_reasons
 from ..checking.runs.live_check import LiveChecker
 from ..checking.runs.missed_faults import missed_faults
 from ..checking.runs.observations import observed_failures
+from ..checking.runs.reach import Reach
 from ..checking.runs.run_metrics import RunMetrics
 from ..checking.runs.unserved_majority import unserved_majority
 from ..checking.stages import Verdicts
 from ..definition.test import Test
-from ..runtimes.registry import runtime_kind_for
 from .replay_command import command, parameter_rows, replay_guarantee
 lazy from ..checking.runs.responses.record import ambiguity_in_recovery, responses_in_counterexamples
 
@@ -61,7 +61,8 @@ def record_of(
     findings = [replace(finding, is_ignored=_is_ignored(finding, metrics)) for finding in summary.findings]
     observed = observed_failures(metrics, checked.verdicts, findings)
     problems = list(_problems(run))
-    untested = [*filter(None, [bypass_reason(metrics)]), *inconclusive_reasons(metrics)]
+    reach = Reach.of(metrics)
+    untested = [*filter(None, [bypass_reason(metrics), *inconclusive_reasons(metrics), reach.reason])]
     reasons = [*problems, *history_reasons(run.history, checked.verdicts), *untested]
     decision = decide(observed, reasons, "" if run.is_overloaded else interrupted)
     grade = decision.grade
@@ -79,10 +80,10 @@ def record_of(
 
     # The message
     reason = sentence = decision.sentence or pass_reason(checked.verdicts)
-    caveats = caveats_of(metrics, checked.verdicts) if grade == "valid" else ()
+    caveats = (*reach.caveats, *caveats_of(metrics, checked.verdicts)) if grade == "valid" else ()
     if has_failed:
         sentence = _with_details("; ".join(filter(None, (reason, interrupted))), grade, metrics, live_checker)
-    elif grade == "valid" or scopes_of(decision.code):  # Any other reason needs the reader's full attention.
+    elif grade == "valid" or decision.code in TOLERATED:  # Any other reason needs the reader's full attention.
         limits = (caveat.text for caveat in caveats or run.runtime.caveats)
         sentence = _with_details(reason, grade, metrics, live_checker)
         sentence = "; ".join(filter(None, (sentence, *limits, run.runtime.remark)))
@@ -112,6 +113,8 @@ def record_of(
             metrics.tested,
             unrecovered=sum(map(_is_ignored_outage, observed)),
             ignored_errors=sum(each.count for each in run.runtime.ignored_errors),
+            reached=reach.reached,
+            missed=reach.missed if grade == "valid" else (),
         ),
         objection=(objection.grade, objection.sentence) if objection else None,
         assertions=run.runtime.assertions,
@@ -160,20 +163,6 @@ def warnings_of(
     return tuple(warnings)
 
 
-def group_name_warnings(system: System, deployment: Deployment) -> tuple[str, ...]:
-    """Warn if the fault model and the deployment name a group differently, so that it gets no faults."""
-    declared = set(system.fault_model.groups)
-    deployed = set(deployment.groups.values())
-    # Either alone is allowed: a group may have no servers, or tolerate no faults.
-    if not deployed - declared or not declared - deployed:
-        return ()
-    named, others = (", ".join(map(repr, sorted(groups))) for groups in (declared - deployed, deployed - declared))
-    return (
-        f"the fault model names the group {named}, but the servers are in {others}, so the faults allowed for that "
-        "group are not injected; use the same name in both",
-    )
-
-
 def _relevant_warnings(warnings: Sequence[str], metrics: RunMetrics, *, has_failed: bool) -> Sequence[str]:
     """Drop the warnings that a failure supersedes, and add the missed faults unless the failure ended the run."""
     if has_failed:  # "Nothing to check" would seem to contradict the verdict.
@@ -181,7 +170,7 @@ def _relevant_warnings(warnings: Sequence[str], metrics: RunMetrics, *, has_fail
         warnings = [warning for warning in warnings if warning not in superseded]
         if metrics.test.heal_on_violation or metrics.test.stop_on_violation:
             return warnings
-    return (*warnings, *(caveat.text for caveat in missed_faults(metrics)))
+    return (*warnings, *missed_faults(metrics))
 
 
 def _with_details(sentence: str, grade: Grade, metrics: RunMetrics, live_checker: LiveChecker | None) -> str:
@@ -304,11 +293,8 @@ def _notes(metrics: RunMetrics, live_checker: LiveChecker | None) -> tuple[str, 
 
 
 def _unbroken_invariants(metrics: RunMetrics) -> tuple[str, ...]:
-    """Invariants read the state of the nodes, so only a mode that can inspect them checks any."""
-    if not metrics.system.monitors or runtime_kind_for(metrics.test).inspect is None:
-        return ()
     broken = {finding.monitor for finding in metrics.finished.summary.findings}
-    return tuple(monitor.name for monitor in metrics.system.monitors if monitor.name not in broken)
+    return tuple(name for name in metrics.finished.runtime.evaluated_invariants or () if name not in broken)
 
 
 def _unconfirmed_reads(servers: ServerRecord | None, checked: Verdicts) -> tuple[str, ...]:

@@ -84,7 +84,11 @@ class RuntimeRecord(Struct, frozen=True, kw_only=True):
     doubts: tuple[Doubt, ...] = ()
     """Codes such as "lost-assertions", which apply to the run if its verdict is unknown."""
     caveats: tuple[Caveat, ...] = ()
-    """The faults that the runtime had to omit."""
+    """The faults and checks that the runtime had to omit."""
+    reached: tuple[str, ...] = ()
+    """The subjects that make up for such caveats in other runs."""
+    evaluated_invariants: tuple[str, ...] | None = None
+    """The monitors that have observed an event. None if the mode cannot run monitors."""
     remark: str = ""
     """An addition to the summary of a run without violations, such as the checks that passed."""
     logs: Mapping[str, Sequence[str]] = {}

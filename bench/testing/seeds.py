@@ -19,7 +19,6 @@ CAVEAT: Final = "Splitbrain caveat "
 """The same for a caveat, followed by `CODE: TEXT`. The plug-in shows each code once per test function."""
 UNRECOVERED: Final = "Splitbrain: this run did not recover"
 """The line for a run that its declaration excuses. The plug-in counts these for each test function."""
-_SKIPPED_RUN: Final = "_splitbrain_skipped_run"
 
 
 class InterruptedFailureError(AssertionError):
@@ -34,7 +33,7 @@ def seeds[F: Callable[..., object]](chosen: int | Iterable[int]) -> Callable[[F]
     ...     verify("raft", seed=seed, time="1s")
     >>> test_raft(seed=3)
 
-    The test fails if `verify` skips too many of its seeds: see docs/reference/results.md#how-a-command-is-decided.
+    The test fails if its seeds together test too little: see docs/reference/results.md#how-a-command-is-decided.
 
     Args:
         chosen: The number of seeds, starting at 0, or a list of seeds.
@@ -57,24 +56,35 @@ def seeds[F: Callable[..., object]](chosen: int | Iterable[int]) -> Callable[[F]
     return mark
 
 
-class SkippedRun(NamedTuple):
-    """An inconclusive run that `verify` has skipped. pytest-xdist sends it between processes as a plain tuple."""
+class SeedRun(NamedTuple):
+    """A run that `verify` has passed or skipped. pytest-xdist sends it between processes as a plain tuple."""
 
-    message: str
-    grade: str = "unknown"
+    system: str
+    grade: str
     reason_code: str = ""
-    is_unrecovered: bool = False
-
-    def as_exception(self) -> Exception:
-        error = SkipTest(self.message)
-        vars(error)[_SKIPPED_RUN] = self
-        return error
+    skip_reason: str = ""
+    counts: bytes = b"{}"
+    """Its `RunCounts`, as JSON."""
 
 
-def skipped_run(error: BaseException) -> SkippedRun | None:
-    """Return the inconclusive run that `error` skips. Another skip, say for a missing program, has none."""
-    run = getattr(error, _SKIPPED_RUN, None)
-    return run if isinstance(run, SkippedRun) else None
+_open_seeds: list[list[SeedRun]] = []
+
+
+@contextmanager
+def collecting(runs: list[SeedRun]) -> Iterator[None]:
+    """Run one of a test's seeds. `verify` adds its runs to the list, and may skip an inconclusive one."""
+    _open_seeds.append(runs)
+    try:
+        yield
+    finally:
+        _open_seeds.pop()
+
+
+def add_to_series(run: SeedRun) -> bool:
+    """Count a run with the other seeds of its test. Return False if the test has no seeds."""
+    if _open_seeds:
+        _open_seeds[-1].append(run)
+    return bool(_open_seeds)
 
 
 class _Subtests:
@@ -83,27 +93,28 @@ class _Subtests:
     def __init__(self, case: Any) -> None:
         self._case = case
         self._tried = 0
-        self._skipped: list[tuple[int, SkippedRun]] = []
+        self._runs: list[SeedRun] = []
+        self._skipped: list[tuple[int, SkipTest]] = []
 
     @contextmanager
     def of(self, seed: int) -> Iterator[None]:
         self._tried += 1
-        with self._case.subTest(seed=seed):
+        earlier_count = len(self._runs)
+        with self._case.subTest(seed=seed), collecting(self._runs):
             try:
                 yield
-            except Exception as error:
-                if (run := skipped_run(error)) is None:
-                    raise
-                self._skipped.append((seed, run))
+            except SkipTest as skip:
+                if not any(run.skip_reason for run in self._runs[earlier_count:]):
+                    raise  # It has another reason, such as a missing program.
+                self._skipped.append((seed, skip))
 
     def close(self) -> None:
         __tracebackhide__ = True
-        skipped = [run for _, run in self._skipped]
-        if message := quota_failure(self._tried - len(skipped), skipped):
+        if message := quota_failure(self._tried - len(self._skipped), self._runs):
             raise AssertionError(message)
         for seed, skip in self._skipped:
             with self._case.subTest(seed=seed):
-                raise skip.as_exception()
+                raise skip
 
 
 def _as_method[F: Callable[..., object]](function: F) -> F:

@@ -118,7 +118,7 @@ def outcome_fields(run: Any, warnings: Sequence[str]) -> dict[str, Any]:
             *(doubt for doubt, start in _DOUBTS_IN_WARNINGS.items() for text in warnings if text.startswith(start)),
         )
         ignored = tuple(text for text in warnings if text.startswith("excused: "))
-    # A run without a code gets one that is tolerated as that run was.
+    # A run without a code gets the most general one of its verdict.
     code = ""
     if run.grade in ("vacuous", "inert"):
         code = "few-successes"

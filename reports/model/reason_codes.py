@@ -22,6 +22,8 @@ FAILED_UNDO: Final = "failed-undo"
 FAILED_AFTER_START: Final = "failed-after-start"
 UNREPRODUCED_WALK: Final = "unreproduced-walk"
 CHECKER_ERROR: Final = "checker-error"
+UNREACHED: Final = "unreached"
+UNSERVED_REQUEST: Final = "unserved-request"
 
 
 class InconclusiveReason(Struct, frozen=True):

@@ -1,12 +1,14 @@
 """`RunCounts` counts what a run has tested: writes during faults, failovers, restarts, and faults with an effect."""
 
 from collections import Counter
+from collections.abc import Container, Iterable
 from typing import Final
 
 import msgspec
 
 from ..formatting.labels import fault_name
 from ..formatting.text import pluralize
+from .caveat import Caveat
 
 MAX_NAMED_TYPES: Final = 2  # `summary` only counts the fault types if there are more.
 ADMIN_PREFIX: Final = "admin."  # `episodes` counts an administrative operation under a name such as `admin.compact`.
@@ -53,8 +55,13 @@ class RunCounts(msgspec.Struct, frozen=True, kw_only=True):
     """Runs that did not recover, which their declaration permits."""
     ignored_errors: int = 0
     """Uncaught errors of servers that do not count as a crash."""
+    reached: tuple[str, ...] = ()
+    """The declared things that a run has reached, such as `invariant one-vote`."""
+    missed: tuple[Caveat, ...] = ()
+    """A caveat for each declared thing that a valid run has missed, and no run has reached."""
 
     def __add__(self, other: RunCounts) -> RunCounts:
+        reached = {*self.reached, *other.reached}
         return RunCounts(
             succeeded=self.succeeded + other.succeeded,
             succeeded_during_faults=self.succeeded_during_faults + other.succeeded_during_faults,
@@ -74,6 +81,8 @@ class RunCounts(msgspec.Struct, frozen=True, kw_only=True):
             served_after_faults=self.served_after_faults + other.served_after_faults,
             unrecovered=self.unrecovered + other.unrecovered,
             ignored_errors=self.ignored_errors + other.ignored_errors,
+            reached=tuple(sorted(reached)),
+            missed=_still_missed((*self.missed, *other.missed), reached),
         )
 
     @property
@@ -148,6 +157,17 @@ class RunCounts(msgspec.Struct, frozen=True, kw_only=True):
 def after_warm_up(operations: int, tested: RunCounts | None) -> int:
     """Subtract the warm-up from the number of operations in a run's history."""
     return operations - (tested.warm_up_operations if tested else 0)
+
+
+def _still_missed(caveats: Iterable[Caveat], reached: Container[str]) -> tuple[Caveat, ...]:
+    """Add up the chances of each subject that was not reached. The result does not depend on the order of the runs."""
+    totals: dict[str, Caveat] = {}
+    for caveat in sorted(caveats, key=lambda each: (each.subject, each.text)):
+        if first := totals.get(caveat.subject):
+            totals[caveat.subject] = msgspec.structs.replace(first, chances=first.chances + caveat.chances)
+        elif caveat.subject not in reached:
+            totals[caveat.subject] = caveat
+    return tuple(totals.values())
 
 
 def _sum(one: int | None, other: int | None) -> int | None:

@@ -12,7 +12,6 @@ from splitbrain import (
     Request,
     SplitbrainError,
     Test,
-    Tolerance,
     UsageError,
     Verdict,
     Workload,
@@ -21,7 +20,6 @@ from splitbrain import (
 )
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.runner.prepared_run import deploy
-from splitbrain.bench.runner.run_record import group_name_warnings
 
 numpy = pytest.importorskip("numpy")
 
@@ -130,12 +128,3 @@ def test_system_durations_and_groups_are_validated() -> None:
     alone = replace(PING, deploy=lambda servers, bug: replace(PING.deploy(servers, bug), groups={}))
     with pytest.raises(SplitbrainError, match="deploy returned no group for s1: add it to `groups`"):
         deploy(alone, Test(system="ping_pong", seed=1))
-
-
-def test_a_group_that_has_two_names_is_noticed() -> None:
-    """Nothing is killed then, and the run is valid."""
-    promises = {"servers": Tolerance(kill=1)}
-    typo = replace(PING, fault_model=replace(PING.fault_model, groups=promises))
-    (warning,) = group_name_warnings(typo, deploy(typo, Test(system="ping_pong", seed=1)))
-    assert warning.startswith("the fault model names the group 'servers', but the servers are in 'server'")
-    assert group_name_warnings(PING, deploy(PING, Test(system="ping_pong", seed=1))) == ()

@@ -33,32 +33,31 @@ def campaign_with_known(name):
 
 
 @pytest.mark.parametrize(
-    ("grade", "code", "doubts", "scopes"),
+    ("grade", "code", "doubts", "is_tolerated"),
     [
-        ("valid", "", (), ["series", "campaign", "shrunk test"]),
-        ("inert", "no-fault-effect", (), ["series", "campaign", "shrunk test"]),
-        ("vacuous", "no-success", (), ["campaign", "shrunk test"]),
-        ("unknown", "nothing-to-check", (), ["campaign", "shrunk test"]),
-        ("vacuous", "stopped-serving", (), ["campaign"]),
-        ("unknown", "checker-limit", (), ["campaign", "shrunk test"]),
-        ("unknown", "checker-error", (), []),
-        ("unknown", "skipped-time", (), []),
-        *((grade, "full-moon", (), []) for grade in ("unknown", "vacuous", "inert")),
-        *((grade, "", (), []) for grade in ("invalid", "crashed", "unknown", "interrupted", "died", "brand-new")),
-        *((grade, "", (), []) for grade in ("vacuous", "inert")),
-        ("unknown", "", ("lost-assertions",), []),
-        ("invalid", "", ("overloaded",), []),
+        ("valid", "", (), True),
+        ("inert", "no-fault-effect", (), True),
+        ("vacuous", "no-success", (), True),
+        ("unknown", "nothing-to-check", (), True),
+        ("vacuous", "stopped-serving", (), True),
+        ("unknown", "checker-limit", (), True),
+        ("unknown", "overloaded", ("overloaded",), False),
+        ("unknown", "checker-error", (), False),
+        ("unknown", "skipped-time", (), False),
+        *((grade, "full-moon", (), False) for grade in ("unknown", "vacuous", "inert")),
+        *((grade, "", (), False) for grade in ("invalid", "crashed", "unknown", "interrupted", "died", "brand-new")),
+        *((grade, "", (), False) for grade in ("vacuous", "inert")),
+        ("unknown", "", ("lost-assertions",), False),
+        ("invalid", "", ("overloaded",), False),
     ],
 )
-def test_only_listed_reasons_are_tolerated(grade, code, doubts, scopes):
-    run = row(0, code, grade=grade, doubts=doubts)
-    assert [scope for scope in ("series", "campaign", "shrunk test") if permits_pass(run, scope)] == scopes
-    assert permits_pass(run) == ("campaign" in scopes)
+def test_only_listed_reasons_are_tolerated(grade, code, doubts, is_tolerated):
+    assert permits_pass(row(0, code, grade=grade, doubts=doubts)) == is_tolerated
 
 
 def test_every_reason_code_is_documented():
     constants = (code for name, code in vars(reason_codes).items() if name.isupper() and isinstance(code, str))
-    codes = {*constants, *(code for _, code, _ in RULES), *(code for codes in TOLERATED.values() for code in codes)}
+    codes = {*constants, *(code for _, code, _ in RULES), *TOLERATED}
     manual = MANUAL.read_text()
     assert [code for code in sorted(codes) if f"`{code}`" not in manual] == []
 
@@ -95,19 +94,20 @@ def test_a_rerun_without_a_verdict(grade, exit_code):
     ("codes", "exit_code"),
     [
         (["", "no-fault-effect"], VALID),
-        (["", "", "no-operation-under-faults", "no-partition-tested"], VALID),
+        ([""] * 8 + ["no-operation-under-faults", "few-successes"], VALID),
+        ([""] * 7 + ["no-operation-under-faults", "no-partition-tested"], NOT_A_PASS),
         (["", "no-fault-effect", "no-fault-effect"], NOT_A_PASS),
         (["no-fault-effect"], NOT_A_PASS),
-        ([""] * 9 + ["stopped-serving"], NOT_A_PASS),
+        ([""] * 9 + ["overloaded"], NOT_A_PASS),
         ([""] * 9 + ["skipped-time"], NOT_A_PASS),
         ([""] * 9 + ["full-moon"], NOT_A_PASS),
     ],
 )
-def test_a_series_tolerates_only_a_few_runs_with_untested_faults(codes, exit_code):
+def test_a_series_and_a_campaign_have_the_same_quota(codes, exit_code):
     series = Series("raft", Path("runs"), len(codes), until_failure=False)
     for number, code in enumerate(codes):
         series.on_result(row(number, code))
-    assert series.exit_code == exit_code
+    assert series.exit_code == Triage(series.tally).exit_code == exit_code
 
 
 @pytest.mark.parametrize(("code", "exit_code"), [("no-fault-effect", VALID), ("disk-stall-exit", NOT_A_PASS)])

@@ -26,7 +26,7 @@ from splitbrain.reports.model.assertions import AssertionCoverage, Share
 from splitbrain.reports.model.pass_rule import PlainOutcome, permits_pass
 from splitbrain.reports.model.run_counts import RunCounts
 
-from ...checking.command_result import Command, CommandResult, Runs, result_of
+from ...checking.command_result import CommandResult, Runs, result_of
 from ...exit_codes import INVALID, VALID
 from ..execution.forecast import Outlook
 from ..execution.row import INCONCLUSIVE, Arcs, ResultRow
@@ -198,7 +198,7 @@ class Tally:
                 files.setdefault(file, set()).update(arcs)
 
         # Remarks for the summary.
-        self.caveats.add(row, index)
+        self.caveats.add(row)
         for text in row.ignored:
             self.ignored.setdefault((row.system, normalize_message(text)), (row.seed, text))
         if row.passed and row.other_warnings:
@@ -244,7 +244,7 @@ class Tally:
             bucket.is_old = any(key in self._earlier_keys for key in bucket.signature.keys)
             bucket.new = not bucket.is_old
 
-    def result(self, command: Command) -> CommandResult:
+    def result(self) -> CommandResult:
         """The result of a command that made these runs. Each test includes all workloads that its search chose."""
         tests = sorted(self.runs.items(), key=lambda item: item[1].configuration)
         names = {index: self._name_of_test(test.configuration) for index, test in tests}
@@ -252,7 +252,7 @@ class Tally:
         for bucket in self.buckets.values():
             for index, number in bucket.tests.items():
                 runs.append(Runs(bucket.examples[0], number, index, names.get(index, ""), bucket.known))
-        return result_of(runs, command)
+        return result_of(runs, {self.name_of(system): counts for system, counts in self.by_system.items()})
 
     def runs_of(self, tests: Iterable[int]) -> int:
         """The number of runs of the tests with these positions in the plan."""

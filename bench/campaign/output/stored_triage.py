@@ -39,7 +39,7 @@ def stored_triage(directory: Path, metadata: CampaignMetadata, locate_run: RunLo
         started=0,
         outcome=tally.outcome,
         shortfall=shortfall_of(tally.count, metadata.plan.size, interrupted=False),
-        inconclusive_reason=tally.result("campaign").reason,
+        inconclusive_reason=tally.result().reason,
     )
     unseen = [UnseenFailure(tracked) for tracked in absent]
     return Triage(tally, groups, unseen, summary.shortfall, earlier, failure_db, summary.inconclusive_reason)

@@ -159,12 +159,13 @@ def digest(triage: Triage) -> Iterator[Line]:
 
 def last_line(tally: Tally, seconds: float, *, interrupted: bool) -> Line:
     """The outcome of many tests, such as `680 passed, 2 failed in 20 s`."""
-    has_passed = tally.count and not any(tally.exit_codes) and not interrupted  # The keys are the exit codes.
+    result = tally.result()
+    has_passed = not (result.exit_code or interrupted)
     tone: Tone = "good" if has_passed else "unsure"
     if tally.failures:
         tone = "bad"
-    ending = "; the search was interrupted" if interrupted else ""
-    return Line(f"{tally.outcome} in {time_spent(seconds, 0.0)}{ending}", tone, verdict=True)
+    ending = "the search was interrupted" if interrupted else result.reason
+    return Line("; ".join(filter(None, (f"{tally.outcome} in {time_spent(seconds, 0.0)}", ending))), tone, verdict=True)
 
 
 def verdict_line(triage: Triage, spent: str) -> Line:

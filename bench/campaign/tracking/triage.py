@@ -63,7 +63,7 @@ class Triage:
         """The exit code, assuming no interruption."""
         if self.failure_db.is_failing:  # This includes unresolved failures that did not recur.
             return INVALID
-        return self.tally.result("campaign").exit_code
+        return self.tally.result().exit_code
 
     @property
     def caveat(self) -> str:
@@ -104,7 +104,7 @@ def triage_of(campaign_run: CampaignRun, *, interrupted: bool = False) -> Triage
     update = DatabaseUpdate(campaign_run, failure_groups)
     unseen = sorted(update.unseen_entries(), key=lambda each: STATUSES.index(each[1].status))
     shortfall = shortfall_of(tally.count, campaign_run.plan.size, interrupted=interrupted)
-    inconclusive_reason = "" if interrupted else tally.result("campaign").reason
+    inconclusive_reason = "" if interrupted else tally.result().reason
     if inconclusive_reason and campaign_run.reruns and not tally.count:
         inconclusive_reason = "no new test was run"
     summary = Summary(

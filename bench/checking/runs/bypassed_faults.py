@@ -11,6 +11,8 @@ serves, and a simple cache is written once.
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Final
 
+from msgspec.structs import replace
+
 from splitbrain.nemesis.family import BLOCKING_LINKS, DISK_FAULTS, FILE_ERRORS, KILLS, PACKETS
 from splitbrain.reports.model.caveat import Caveat
 from splitbrain.reports.model.reason_codes import DATA_OUTSIDE_DISK, SHARED_FILES, UNTRACKED_WRITES, InconclusiveReason
@@ -42,24 +44,27 @@ def bypass_reason(run: RunMetrics) -> InconclusiveReason | None:
 
 
 def bypass_caveats(run: RunMetrics) -> Iterator[Caveat]:
-    """Yield the caveats of a run that has passed."""
+    """Yield the caveats for reach.py. A run had a chance if its faults were meant to reach data, and not a cache."""
     runtime = run.finished.runtime
     files = runtime.files
     targets = _disk_fault_targets(run)
     if run.test.plan and run.test.plan.aim:  # Crash points, too, exist only on the disk.
         targets |= _targets(run, KILLS)
     if files.shared and not may_share_volumes(run.system):
-        yield _shared_limit(run, files.shared)
+        yield replace(_shared_limit(run, files.shared), subject="the data that servers share in files")
     if unreached := [use for use in files.reread if use.server in targets and use.location != "disk"]:
-        yield _disk_limit(run, unreached)
+        chances = int(any(_unreached_data(run)))
+        yield replace(_disk_limit(run, unreached), subject="all data with a disk fault", chances=chances)
     elif flushed := sorted(files.flushed & targets):
-        yield _flush_limit(flushed[0])
+        yield replace(_flush_limit(flushed[0]), subject="all directories with a disk fault")
     if runtime.network_bypass and _has_network_faults(run):
-        yield Caveat("network-bypassed", runtime.network_bypass)
+        yield Caveat(
+            "network-bypassed", runtime.network_bypass, subject="all connections with a network fault", chances=1
+        )
 
 
 def _unreached_data(run: RunMetrics) -> Iterator[Sequence[FileUse]]:
-    """Yield the data files of each server that had a disk fault, but no data within its reach."""
+    """Yield the data files of each server that had a disk fault which could not reach them."""
     files = run.finished.runtime.files
     for server in sorted(_disk_fault_targets(run)):
         used = [use for use in files.reread if use.server == server]
@@ -68,7 +73,7 @@ def _unreached_data(run: RunMetrics) -> Iterator[Sequence[FileUse]]:
         reached = [use for use in used if use.location == "disk"]
         unreached = [use for use in used if use.location != "disk"]
         has_no_other_source = run.test.servers == 1 and not reached and not may_share_volumes(run.system)
-        if unreached and (has_no_other_source or (_is_data(unreached) and not _is_data(reached))):
+        if unreached and (has_no_other_source or _is_data(unreached)):
             yield unreached
 
 

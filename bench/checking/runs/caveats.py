@@ -1,13 +1,14 @@
-"""Lists what a passed run should have tested, but did not. These caveats do not change the verdict.
+"""Lists what a passed run should have tested, but did not.
 
 For example, if faults hit the leader but no other server took over, the run gets the caveat `no-failover`, with advice
-on how to get longer faults. Each private function returns the text of one caveat, or "" if it does not apply.
+on how to get longer faults. The generators below are sources of reach.py, so their caveats can make a command
+inconclusive. Those of `caveats_of` only describe the run.
 
 The user may write the faults (`test.schedule`), or a search or rerun may supply them (`test.plan`). Otherwise they come
 from the seed.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from splitbrain.checkers.verdict import Verdict, caveats_in
 from splitbrain.reports.formatting.text import duration, pluralize
@@ -17,10 +18,9 @@ from splitbrain.systems.groups import is_declared_store, reports_roles
 from splitbrain.systems.traits import has_verified_declaration, untested_parts
 
 from ...definition.catalogue import bundled
-from .bypassed_faults import bypass_caveats
-from .missed_faults import missed_faults
+from .missed_faults import scheduled_name, weakened_in_schedule
 from .refused_moves import refused_move_caveats
-from .replica_reads import unread_servers
+from .replica_reads import reads_each_replica, unread_servers
 from .run_metrics import RunMetrics, span_of
 from .unread_keys import unread_keys
 lazy from .responses.ambiguities import discarded_acknowledgement_caveat
@@ -28,17 +28,9 @@ lazy from .responses.ambiguities import discarded_acknowledgement_caveat
 
 def caveats_of(run: RunMetrics, verdicts: Sequence[Verdict]) -> tuple[Caveat, ...]:
     """Return the caveats of a run that has passed. Runs store their codes, so do not reword those."""
-    texts = {}
-    # These apply only to a generated workload that reached the end of fault injection.
-    if not run.has_fixed_requests and run.finished.summary.healed_at is not None:
-        texts = {
-            "fewer-operations": _operations_left(run),
-            "more-operations": _operations_exceeded(run),
-            "no-failover": _no_failover(run),
-            "incomplete-final-reads": unread_keys(run) or _failed_final_requests(run),
-            UNREAD_SERVERS: unread_servers(run),
-        }
-    texts["random-target"] = _random_targets(run)
+    texts = {"fault-weakened": weakened_in_schedule(run)}
+    if _is_whole(run):
+        texts |= {"fewer-operations": _operations_left(run), "more-operations": _operations_exceeded(run)}
     if parts := " and ".join(untested_parts(run.system)):
         texts["unfinished-lab"] = f"not tested: {parts}; once written, remove each from UNFINISHED in the declaration"
     if exchanges := run.finished.summary.exchanges:
@@ -46,11 +38,59 @@ def caveats_of(run: RunMetrics, verdicts: Sequence[Verdict]) -> tuple[Caveat, ..
     return (
         *(Caveat(code, text) for code, text in texts.items() if text),
         *(Caveat("unverified-writes", text) for text in caveats_in(verdicts)[:1]),
-        *missed_faults(run),
-        *bypass_caveats(run),
         *refused_move_caveats(run.finished),
-        *run.finished.runtime.caveats,
     )
+
+
+def failover(run: RunMetrics) -> Iterator[str | Caveat]:
+    """A run had a chance if the leader was unavailable for longer than the declared `failover` time."""
+    subject = "a failover"
+    if run.tested.failovers:
+        yield subject
+    elif _is_whole(run) and (text := _no_failover(run)):
+        declared = run.system.fault_model.failover
+        had_chance = declared is not None and _longest_leader_fault(run) > declared
+        yield Caveat("no-failover", text, subject=subject, chances=int(had_chance))
+
+
+def final_reads(run: RunMetrics) -> Iterator[str | Caveat]:
+    """A run had a chance if its workload has final requests."""
+    if not _is_whole(run):
+        return
+    chances = int(bool(run.final_operations))
+    subject = f"all final reads of the workload {run.test.workload}"
+    text = unread_keys(run) or _failed_final_requests(run)
+    if text or chances:
+        yield Caveat("incomplete-final-reads", text, subject=subject, chances=chances) if text else subject
+    if reads_each_replica(run):
+        subject = "a final read at every server"
+        text = unread_servers(run)
+        yield Caveat(UNREAD_SERVERS, text, subject=subject, chances=chances) if text else subject
+
+
+def selectors(run: RunMetrics) -> Iterator[str | Caveat]:
+    """Each run is a chance for the selectors of the user's schedule, such as `role:primary`, to match a server."""
+    for unit in run.finished.summary.units if run.test.schedule else ():
+        subject = f"the target of {scheduled_name(run, unit.fault)}"
+        if not unit.unmatched:
+            yield subject
+            continue
+        fault = unit.fault
+        miss = f"fault {fault.unit} ({fault.family}) hit a random server, because none matched `{unit.unmatched}`"
+        advice = _role_advice(run) if _lacks_roles(run) else "start it later, or name a server"
+        yield Caveat("random-target", f"{miss}: {advice}", subject=subject, chances=1)
+
+
+def leader_targets(run: RunMetrics) -> Iterator[str | Caveat]:
+    """A random fault may well begin during an election, so there is a caveat only if all on the leader missed it."""
+    subject = "the leader with a fault"
+    units = [unit for unit in run.finished.summary.units if unit.fault.on == "leader"]
+    database = run.system.database
+    if run.leader_faults or not all(unit.unmatched for unit in units):
+        yield subject
+    elif units and not run.test.schedule and database is not None and not _lacks_roles(run):
+        text = "each fault on the leader hit a random server, because none was the leader: try more seeds (--seeds 20)"
+        yield Caveat("random-target", text, subject=subject, chances=int(reports_roles(database)))
 
 
 def extent_of(run: RunMetrics) -> str:
@@ -60,6 +100,11 @@ def extent_of(run: RunMetrics) -> str:
     if not run.has_fixed_requests and run.invoked_count >= cap:
         return f"{extent}, until the limit of --operations {cap} (which excludes recovery checks and final reads)"
     return extent
+
+
+def _is_whole(run: RunMetrics) -> bool:
+    """Whether the run has a generated workload, and reached the end of fault injection."""
+    return not run.has_fixed_requests and run.finished.summary.healed_at is not None
 
 
 def _operations_left(run: RunMetrics) -> str:
@@ -123,32 +168,13 @@ def _no_failover(run: RunMetrics) -> str:
         advice = "try more seeds for longer faults (--seeds 20)"
     else:
         advice = "omit --time so that the run waits for a failover"
-    longest = max(
-        (stop - start for start, stop in (span_of(effect, run.faults_end) for effect in run.leader_faults)), default=0
-    )
-    return f"no failover was tested, although the leader was unavailable for up to {duration(longest)}: {advice}"
+    longest = duration(_longest_leader_fault(run))
+    return f"no failover was tested, although the leader was unavailable for up to {longest}: {advice}"
 
 
-def _random_targets(run: RunMetrics) -> str:
-    """Report the selectors that matched no server.
-
-    A generated fault may well begin during an election, so those count only if all faults on the leader missed it.
-    """
-    units = run.finished.summary.units
-    if not run.test.schedule:
-        units = tuple(unit for unit in units if unit.fault.on == "leader")
-        has_missed_all = all(unit.unmatched for unit in units) and not run.leader_faults
-        if not (has_missed_all and run.system.fault_model.foreign) or _lacks_roles(run):
-            return ""
-    misses = [
-        f"fault {unit.fault.unit} ({unit.fault.family}) hit a random server, because none matched `{unit.unmatched}`"
-        for unit in units
-        if unit.unmatched
-    ]
-    if not misses:
-        return ""
-    advice = "start it later, or name a server" if run.test.schedule else "try more seeds (--seeds 20)"
-    return f"{'; '.join(misses)}: {_role_advice(run) if _lacks_roles(run) else advice}"
+def _longest_leader_fault(run: RunMetrics) -> int:
+    spans = (span_of(effect, run.faults_end) for effect in run.leader_faults)
+    return max((stop - start for start, stop in spans), default=0)
 
 
 def _role_advice(run: RunMetrics) -> str:

@@ -14,16 +14,18 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from splitbrain.checkers.models.values import on_key
 from splitbrain.checkers.stats import MIN_INVOCATIONS
 from splitbrain.histories.history import History
 from splitbrain.nemesis.effects import none_had_effect
 from splitbrain.nemesis.fault import Effect, Fault, Trigger
 from splitbrain.reports.formatting.text import duration, pluralize
 from splitbrain.reports.metrics.fault_phase import SLICE_COUNT, count_by_slice, without_slow_starts
-from splitbrain.reports.model.reason_codes import UNREAD_SERVERS, InconclusiveReason
+from splitbrain.reports.model.reason_codes import UNREAD_SERVERS, UNSERVED_REQUEST, InconclusiveReason
 from splitbrain.reports.model.record import Grade
 from splitbrain.systems.traits import has_compound_operations, has_verified_declaration, serves_during_faults
 
+from ...definition.recorded_walk import is_reduced
 from .fault_coverage import is_any_tested
 from .missed_faults import refusal_advice
 from .missed_recovery import (
@@ -37,7 +39,7 @@ from .replica_reads import too_few_readers
 from .run_metrics import RunMetrics, span_of
 from .unread_keys import requires_final_reads, unread_keys
 from .unserved_majority import unserved_majority
-from .writes import acknowledged_writes
+from .writes import acknowledged_writes, was_served
 
 TRY_OTHER_SEEDS: Final = "; try other seeds (--seeds 20)"
 """Advice for a single run, which is left out where many seeds are run."""
@@ -104,6 +106,8 @@ def _reasons(run: RunMetrics) -> Iterator[InconclusiveReason]:
     if fault_reason:
         advice = refusal_advice(run) if none_had_effect(finished.faults, finished.effects) else ()
         yield replace(fault_reason, sentence="; ".join((fault_reason.sentence, *advice)))
+    if sentence := unserved_request(run):
+        yield InconclusiveReason(sentence, UNSERVED_REQUEST, "vacuous")
     if healed_at is None or run.has_fixed_requests:
         return
     # The test asked for thread suspensions ("stalls"), but none occurred.
@@ -125,6 +129,19 @@ def _unreached_point_advice(fault: Fault) -> str:
         f": no server reached the point {fault.at.type!r}; if a fix has removed this step, "
         "remove this test and search again with --until-failure"
     )
+
+
+def unserved_request(run: RunMetrics) -> str:
+    """A test without faults has a timed request that was not served. The other explicit requests are retried."""
+    test = run.test
+    if not is_reduced(test) or test.trace or run.finished.faults:
+        return ""
+    timeouts = run.finished.summary.timeouts
+    for op in run.operations:
+        was_abandoned = timeouts.get(op.index, test.timeout) < test.timeout  # The request has a short `timeout`.
+        if op.invoked < run.faults_end and not (was_served(op) or was_abandoned):
+            return f"a {op.f}{on_key(op.key)} was not served, even without faults: {op.error or 'no response'}"
+    return ""
 
 
 def no_write(run: RunMetrics) -> str:

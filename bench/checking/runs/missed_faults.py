@@ -7,29 +7,39 @@ The user either writes each fault (`test.schedule`), or names the types of rando
 an `Effect`, which records its outcome: `started` is None if it never fired.
 """
 
-from collections import defaultdict
 from collections.abc import Iterator
+from typing import Final
 
+from splitbrain.nemesis.effects import disturbing_faults
+from splitbrain.nemesis.family import OPERATIONS
 from splitbrain.nemesis.fault import Effect, Fault, Trigger
+from splitbrain.nemesis.schedule_file import is_schedule_file
 from splitbrain.nemesis.selection import NONE, SWARM, families_named
 from splitbrain.reports.model.caveat import Caveat
-from splitbrain.support.lists import listed
 
 from .declarations import enabling_advice
 from .run_metrics import RunMetrics
 
+NEVER_FIRED: Final = "fault-never-fired"
 
-def missed_faults(run: RunMetrics) -> tuple[Caveat, ...]:
-    """Return at most one caveat of each code. There are none if the run ended early or a search chose its faults."""
-    test = run.test
-    # A search passes its faults in `test.plan`. `test.probe` is a user's command that replaces the faults.
-    if run.finished.summary.healed_at is None or test.plan is not None or test.probe is not None:
-        return ()
-    texts = {
-        "fault-never-fired": "; ".join(_unfired_in_schedule(run)) if test.schedule else _unfired_types(run),
-        "fault-weakened": _weakened_in_schedule(run),
-    }
-    return tuple(Caveat(code, text) for code, text in texts.items() if text)
+
+def requested_faults(run: RunMetrics) -> Iterator[str | Caveat]:
+    """Yield the subject of each requested fault that was injected, and a caveat for the others. See reach.py."""
+    if run.test.probe is None:  # A probe is a user's command that replaces the faults.
+        found = _scheduled_faults(run) if run.test.schedule else _named_types(run)
+        yield from (each for each in found if isinstance(each, str) or _had_all_faults(run))
+
+
+def missed_faults(run: RunMetrics) -> list[str]:
+    """Describe the faults that were not injected as requested, for the warnings of a run with any verdict."""
+    missed = (each.text for each in requested_faults(run) if isinstance(each, Caveat))
+    return [*missed, *filter(None, [weakened_in_schedule(run)])]
+
+
+def scheduled_name(run: RunMetrics, fault: Fault) -> str:
+    """Name a fault of the user's schedule. The tests of a campaign may have different schedule files."""
+    file = f" of {run.test.faults}" if is_schedule_file(run.test.faults) else ""
+    return f"fault {fault.unit} ({fault.family}){file}"
 
 
 def refusal_advice(run: RunMetrics) -> list[str]:
@@ -39,32 +49,45 @@ def refusal_advice(run: RunMetrics) -> list[str]:
     return [*dict.fromkeys(filter(None, advice))]
 
 
-def _unfired_in_schedule(run: RunMetrics) -> Iterator[str]:
-    units = defaultdict[tuple[str, str], list[str]](list)  # by fault type and reason
+def _had_all_faults(run: RunMetrics) -> bool:
+    """Whether the run reached the end of fault injection, and no search has replaced the user's faults."""
+    return run.finished.summary.healed_at is not None and run.test.plan is None
+
+
+def _scheduled_faults(run: RunMetrics) -> Iterator[str | Caveat]:
+    # A fix may leave a shrunk test's fault without an effect. An administrative operation has a caveat of its own.
+    disturbing = () if run.has_fixed_requests else disturbing_faults(run.finished.faults)
+    need_effect = {fault.unit for fault in disturbing if fault.family not in OPERATIONS}
     for fault, effect in zip(run.finished.faults, run.finished.effects, strict=True):
-        if effect.started is not None:
-            continue
-        if isinstance(fault.at, Trigger):
-            reason = f"its `{fault.at.moment}` trigger did not occur in time; check the trigger"
+        subject = scheduled_name(run, fault)
+        if effect.started is None and isinstance(fault.at, Trigger):
+            problem = f"never fired: its `{fault.at.moment}` trigger did not occur in time; check the trigger"
+        elif effect.started is None:
+            problem = "never fired: the run ended first; raise --time or --operations"
+        elif fault.unit in need_effect and not (effect.count or effect.moot):
+            problem = "had no effect: check its targets and its time"
         else:
-            reason = "the run ended first; raise --time or --operations"
-        units[fault.family, reason].append(str(fault.unit))
-    for (family, reason), ids in units.items():
-        yield f"{'faults' if len(ids) > 1 else 'fault'} {listed(ids)} ({family}) never fired: {reason}"
+            yield subject
+            continue
+        yield Caveat(NEVER_FIRED, f"fault {fault.unit} ({fault.family}) {problem}", subject=subject, chances=1)
 
 
-def _unfired_types(run: RunMetrics) -> str:
-    """Check the fault types and patterns in --faults."""
+def _named_types(run: RunMetrics) -> Iterator[str | Caveat]:
+    """Check the fault types and patterns in --faults. `swarm` (a random subset) and `none` promise no fault."""
+    names = [name for name in map(str.strip, run.test.faults.split(",")) if name not in (SWARM, NONE)]
+    if not names or is_schedule_file(run.test.faults):
+        return
     outcomes = zip(run.finished.faults, run.finished.effects, strict=True)
     fired = {name for fault, effect in outcomes if effect.started is not None for name in _names_of(fault, effect)}
-    # `swarm` (a random subset) and `none` promise no particular fault.
-    names = [name for name in map(str.strip, run.test.faults.split(",")) if name not in (SWARM, NONE)]
-    unfired = []
     for name in names:
+        subject = f"--faults {name}"
         families = families_named(name, run.system.fault_model)
-        if families and fired.isdisjoint(families):
-            unfired.append(name)
-    return f"--faults {','.join(unfired)} never fired: try more seeds or a longer run" if unfired else ""
+        if not fired.isdisjoint(families):
+            yield subject
+        elif families:
+            yield Caveat(
+                NEVER_FIRED, f"{subject} never fired: try more seeds or a longer run", subject=subject, chances=1
+            )
 
 
 def _names_of(fault: Fault, effect: Effect) -> list[str]:
@@ -87,9 +110,9 @@ def _names_of(fault: Fault, effect: Effect) -> list[str]:
     return [effect.family, *(name for name, matches in patterns.items() if matches)]
 
 
-def _weakened_in_schedule(run: RunMetrics) -> str:
+def weakened_in_schedule(run: RunMetrics) -> str:
     """Describe the user's faults that were weakened. Skip shrunk runs, whose schedule the user did not write."""
-    if not run.test.schedule or run.has_fixed_requests:
+    if not run.test.schedule or run.has_fixed_requests or not _had_all_faults(run):
         return ""
     # `downgraded` describes how a fault was weakened to stay within the system's fault model.
     weakened = (effect for effect in run.finished.effects if effect.downgraded)

@@ -30,7 +30,7 @@ def workload_with_servers(run: RunMetrics) -> Workload:
 
 def unread_servers(run: RunMetrics) -> str:
     """Describe the running servers that no successful final read has reached. Return "" if there are none."""
-    if not _reads_each_replica(run):
+    if not reads_each_replica(run):
         return ""
     servers = client_servers(run.system, run.test.servers)
     summary = run.finished.summary
@@ -61,7 +61,7 @@ def names_server(op: Operation) -> bool:
     return op.f == "read" and isinstance(op.input, str) and op.key is None
 
 
-def _reads_each_replica(run: RunMetrics) -> bool:
+def reads_each_replica(run: RunMetrics) -> bool:
     final = run.final_operations
     if not final or is_users(run.test.workload) or not servers_are_replicas(run.system.fault_model):
         return False

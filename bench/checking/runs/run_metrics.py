@@ -34,7 +34,8 @@ class RunMetrics:
         self.system = system
         self.workload = workload
         self.finished = finished
-        self._groups = deployment.groups
+        self.groups = deployment.groups
+        """The group of each server."""
         summary, effects = finished.summary, finished.effects
         self.faults_end = summary.ended_at if summary.healed_at is None else summary.healed_at
         """The end of the fault phase."""
@@ -58,7 +59,7 @@ class RunMetrics:
 
     def tolerance_of(self, server: str) -> Tolerance:
         """Return the tolerance of the server's group."""
-        return self.system.fault_model.tolerance(self._groups[server])
+        return self.system.fault_model.tolerance(self.groups[server])
 
     @property
     def has_fixed_requests(self) -> bool:
@@ -85,7 +86,7 @@ class RunMetrics:
         roles = runtime.roles if runtime.servers is None else runtime.servers.roles
         until = min((effect.started or 0 for effect in self.after_heal), default=inf)
         first_fault = min((effect.started or 0 for effect in self.effective_faults), default=self.faults_end)
-        return Leaders([span for span in roles if span.start <= until], self._groups, first_fault)
+        return Leaders([span for span in roles if span.start <= until], self.groups, first_fault)
 
     @cached_property
     def leader_faults(self) -> list[Effect]:

@@ -5,7 +5,7 @@ failure may have reverted it, or a request that timed out may have taken effect 
 """
 
 import threading
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Mapping
 from contextlib import closing
 from dataclasses import dataclass, replace
 from functools import partial
@@ -14,11 +14,8 @@ from subprocess import SubprocessError
 from typing import Final, Literal, NamedTuple
 
 from splitbrain.errors import UsageError
-from splitbrain.nemesis.effects import coverage_name
-from splitbrain.nemesis.family import OPERATIONS
 from splitbrain.nemesis.fault import Effect
 from splitbrain.reports.formatting.text import encodable, truncate_text
-from splitbrain.reports.model.caveat import Caveat
 from splitbrain.support.units import SECOND
 from splitbrain.systems.admin import operations_of
 from splitbrain.systems.database import Refused, Unknown
@@ -138,16 +135,6 @@ class AdminCalls:
         """Raise UsageError if a user's function has failed."""
         if self._errors:
             raise self._errors[0]
-
-    def caveats(self, effects: Iterable[Effect]) -> Iterator[Caveat]:
-        """Yield a caveat for each operation that was due, but never succeeded."""
-        due = [effect for effect in effects if effect.family in OPERATIONS and effect.kind]
-        succeeded = {effect.kind for effect in due if effect.count}
-        untested = {effect.kind: effect for effect in due if effect.kind not in succeeded}
-        last_outcomes = {call.operation: call.outcome for call in self._calls}
-        for name, effect in sorted(untested.items()):
-            reason = last_outcomes.get(name) or effect.downgraded
-            yield Caveat("admin-never-succeeded", f"admin {name} never succeeded: {reason}", coverage_name(effect))
 
     def close(self) -> None:
         self._stops_retrying = True

@@ -374,7 +374,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             warnings=self._warnings(),
             logs=self._workspace.logs,
             ignored_errors=self._log_watcher.ignored_errors,
-            caveats=tuple(self._admin.caveats(self._injector.effects.values())),
+            reached=tuple(f"the check {name}" for name in checked.passed),
             failed_undo=self._admin.failed_undo,
             failed_after_start=self._startup.failed_after_start,
             shutdown_crashes=self._crashes.shutdown_crashes,

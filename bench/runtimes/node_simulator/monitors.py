@@ -5,6 +5,7 @@ A monitor is a fold over the servers' events: `observe(state, event, node, name)
 
 from collections.abc import Callable, Sequence
 from copy import deepcopy
+from functools import cached_property
 
 from splitbrain.errors import ContractError
 from splitbrain.systems.system import Broken, Monitor
@@ -19,7 +20,7 @@ class Monitors:
     `failed` wraps an exception that a monitor raises.
     """
 
-    __slots__ = ("_failed", "_reports", "_watches")
+    __slots__ = ("_all", "_failed", "_reports", "_watches")
 
     def __init__(
         self,
@@ -30,9 +31,15 @@ class Monitors:
         self._reports = reports
         self._failed = failed
         self._watches: dict[type, tuple[_Watch, ...]] = {}
-        for watch in map(_Watch, monitors):
+        self._all = [*map(_Watch, monitors)]
+        for watch in self._all:
             for event_type in watch.events:
                 self._watches[event_type] = (*self._watches.get(event_type, ()), watch)
+
+    @property
+    def evaluated(self) -> tuple[str, ...]:
+        """The names of the monitors that have observed an event."""
+        return tuple(watch.name for watch in self._all if "observe" in vars(watch))
 
     def notify(self, host: Host, event: object) -> None:
         """Pass a running server to each monitor that subscribes to this event's type."""
@@ -62,13 +69,16 @@ class Monitors:
 class _Watch:
     """A monitor, and its state so far."""
 
-    __slots__ = ("events", "name", "observe", "state")
-
     def __init__(self, monitor: Monitor) -> None:
         self.name = monitor.name
         self.events = monitor.events
-        self.observe = monitor.observe
         self.state = copy_initial_state(monitor.initial)
+        self._monitor = monitor
+
+    @cached_property
+    def observe(self) -> Callable[..., object]:
+        """The first event puts this into the instance's dictionary, which records it at no cost for later events."""
+        return self._monitor.observe
 
 
 def copy_initial_state(initial: object) -> object:

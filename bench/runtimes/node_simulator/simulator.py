@@ -59,6 +59,10 @@ class Simulator(Loop):
         self._old_message_faults: dict[int, OldMessages | OldDatagrams] = {}
         self._redeliveries: dict[int, Redelivery] = {}
 
+    @property
+    def evaluated_invariants(self) -> tuple[str, ...]:
+        return self._monitors.evaluated
+
     def watch_writes(self) -> None:
         """Enable the `writes` trigger event."""
         if self._write_watch is None:

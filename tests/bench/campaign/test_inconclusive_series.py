@@ -1,18 +1,18 @@
-"""A series does not pass with an inconclusive run, and points to `campaign` if that command would."""
+"""What a series prints about its inconclusive runs."""
 
 import pytest
 from msgspec.structs import replace
 
 from splitbrain import Test
 from splitbrain.bench.campaign.execution.job import Job, row_without_result
+from splitbrain.bench.campaign.output.terminal import last_line
 from splitbrain.bench.cli.series import Series
 
 
 @pytest.mark.parametrize(
-    ("others", "exit_code", "has_hint"),
-    [([], 0, False), (["vacuous"], 2, True), (["vacuous"] * 5, 2, False), (["vacuous", "invalid"], 1, False)],
+    ("others", "exit_code"), [([], 0), (["vacuous"], 0), (["vacuous"] * 5, 2), (["vacuous", "invalid"], 1)]
 )
-def test_the_hint_appears_only_if_a_campaign_would_pass(others, exit_code, has_hint, tmp_path, capsys):
+def test_the_last_line_says_why_a_series_is_inconclusive(others, exit_code, tmp_path):
     grades = ["valid"] * 9 + others
     series = Series("paxos", tmp_path, len(grades), until_failure=False)
     for number, grade in enumerate(grades):
@@ -20,7 +20,7 @@ def test_the_hint_appears_only_if_a_campaign_would_pass(others, exit_code, has_h
         series.on_result(replace(row, reason_code="few-successes" if grade in ("vacuous", "inert") else ""))
     series.close()
     assert series.exit_code == exit_code
-    assert ("`splitbrain campaign` allows up to 20%" in capsys.readouterr().out) == has_hint
+    assert ("too many runs" in last_line(series.tally, 1, interrupted=False).text) == (exit_code == 2)
 
 
 def test_a_listed_run_is_not_counted_as_omitted(tmp_path, capsys):

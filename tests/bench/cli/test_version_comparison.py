@@ -45,7 +45,7 @@ def test_either_program_of_an_upgrade_may_have_a_colon() -> None:
 
 @pytest.mark.parametrize(
     ("grade", "code", "exit_code"),
-    [("inert", "no-fault-effect", 0), ("vacuous", "stopped-serving", 2), ("crashed", "", 1), ("not started", "", 254)],
+    [("inert", "no-fault-effect", 0), ("unknown", "overloaded", 2), ("crashed", "", 1), ("not started", "", 254)],
 )
 def test_a_version_is_decided_like_a_series(grade, code, exit_code) -> None:
     tally = VersionTally("3.5.1")
@@ -55,4 +55,4 @@ def test_a_version_is_decided_like_a_series(grade, code, exit_code) -> None:
     else:
         result = SimpleNamespace(grade=grade, found_by=(), record=PlainOutcome(grade, code))
         tally.add(result, ["watch"], is_passed=False)
-    assert result_of(tally.outcomes(0), "series").exit_code == exit_code
+    assert result_of(tally.outcomes(0)).exit_code == exit_code

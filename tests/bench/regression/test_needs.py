@@ -112,10 +112,11 @@ def test_the_recorded_run_of_a_shutdown_crash_must_shut_down_cleanly(shutdown_cr
     ("valid", "code", "count", "problem"),
     [
         (4, "stopped-serving", 1, ""),
-        (3, "stopped-serving", 1, "1 of its runs are inconclusive: stopped-serving"),
-        (3, "checker-limit", 1, "1 of its runs are inconclusive: checker-limit"),
-        (1, "few-successes", 4, ""),
-        (0, "few-successes", 5, "all its runs are inconclusive: few-successes"),
+        (7, "stopped-serving", 2, "2 of its runs are inconclusive: stopped-serving"),
+        (7, "checker-limit", 2, "2 of its runs are inconclusive: checker-limit"),
+        (1, "few-successes", 4, "4 of its runs are inconclusive: few-successes"),
+        (1, "no-fault-effect", 4, ""),
+        (0, "no-fault-effect", 5, "all its runs are inconclusive: no-fault-effect"),
     ],
 )
 def test_most_runs_of_the_whole_workload_must_be_checked(valid, code, count, problem):

@@ -27,10 +27,10 @@ def inconclusive(code, grade="vacuous"):
     [
         (ORIGINAL, [READ], {}, "passed"),
         (ORIGINAL, [READ], inconclusive("no-fault-effect", "inert"), "inconclusive"),
-        (ORIGINAL, [], inconclusive("no-success"), "failed"),
-        (ORIGINAL, [READ], inconclusive("checker-limit", "unknown"), "failed"),
+        (ORIGINAL, [], inconclusive("no-success"), "inconclusive"),
+        (ORIGINAL, [READ], inconclusive("checker-limit", "unknown"), "inconclusive"),
         (ORIGINAL, [READ], inconclusive("full-moon"), "failed"),
-        (SHRUNK, [], inconclusive("no-success"), "passed"),
+        (SHRUNK, [], inconclusive("no-success"), "inconclusive"),
         (SHRUNK, [READ], inconclusive("overloaded", "unknown"), "failed"),
         (SHRUNK, [READ], inconclusive("checker-error", "unknown"), "failed"),
     ],
@@ -156,7 +156,7 @@ def test_the_control_runs_decide_a_test_with_chosen_settings(first, decided, is_
         ([{}, failing("SIGSEGV")], "failed", "found the same failure"),
         ([{}, failing("liveness")], "failed", "found a different failure"),
         ([{}, inconclusive("checker-error", "unknown")], "failed", "ended with this run"),
-        ([{}, *[inconclusive("no-fault-effect", "inert")] * 2], "inconclusive", "most runs of a search"),
+        ([{}, *[inconclusive("no-fault-effect", "inert")] * 2], "inconclusive", "too many runs are inconclusive"),
     ],
 )
 def test_only_a_search_shows_that_the_failure_of_another_release_is_gone(monkeypatch, searched, status, reason):

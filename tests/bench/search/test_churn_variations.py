@@ -136,7 +136,7 @@ def test_only_a_configured_workload_needs_its_own_conclusive_run(configurations,
     for number in range(0, 40, 2):
         tally.add(replace(row_without_result(Job(number=number, test=Test("paxos")), "valid", ""), cause=""))
     tally.add(row_without_result(Job(number=41, test=Test("paxos", workload="kv")), "vacuous", "too few operations"))
-    assert bool(tally.result("campaign").reason) == objects
+    assert bool(tally.result().reason) == objects
 
 
 @pytest.mark.slow

@@ -130,9 +130,9 @@ def test_a_stored_invariant_group_is_recognized_after_its_message_was_reworded()
 
 @pytest.mark.parametrize(
     ("grade", "sentence", "is_tolerated"),
-    [("vacuous", "", True), ("inert", "", True), ("unknown", "overloaded: busy", True), ("unknown", "other", False)],
+    [("vacuous", "", True), ("inert", "", True), ("unknown", "overloaded: busy", False), ("unknown", "other", False)],
 )
-def test_a_row_without_a_reason_code_is_tolerated_as_it_was(grade, sentence, is_tolerated):
+def test_a_row_without_a_reason_code_gets_one(grade, sentence, is_tolerated):
     row = replace(next(read_rows(RELEASED / "0.5/campaign")), grade=grade, sentence=sentence)
     assert permits_pass(decode_row(as_json(row), ResultRow)) == is_tolerated
 

@@ -175,11 +175,12 @@ SKIPPING = """
 import unittest
 import pytest
 import splitbrain
-from splitbrain.bench.testing.seeds import SkippedRun
+from splitbrain.bench.testing.seeds import SeedRun, add_to_series
 
 def verify(proves):
     if not proves:
-        raise SkippedRun("inconclusive: no fault had an effect", "inert", "no-fault-effect").as_exception()
+        assert add_to_series(SeedRun("store", "inert", "no-fault-effect", "inconclusive: no fault had an effect"))
+        raise unittest.SkipTest("inconclusive")
 
 @pytest.mark.parametrize("good", [-1, 1])
 @splitbrain.seeds(3)
@@ -208,7 +209,9 @@ def test_a_test_fails_if_all_its_seeds_are_inconclusive(pytester: pytest.Pyteste
     result = run(pytester, *workers)
     assert (result.ret, result.parseoutcomes()["failed"]) == (pytest.ExitCode.TESTS_FAILED, 2)
     result.stdout.fnmatch_lines_random(["FAILED *::test_store[[]*-1*", "FAILED *::test_none*"])
-    result.stdout.fnmatch_lines(["this test is inconclusive: all 3 seeds *", "  inconclusive: no fault had an effect"])
+    result.stdout.fnmatch_lines(
+        ["this test is inconclusive: nothing was tested in 3 runs", "  inconclusive: no fault *"]
+    )
 
 
 @pytest.mark.slow

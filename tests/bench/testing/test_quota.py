@@ -8,7 +8,7 @@ import pytest
 
 from splitbrain.bench.checking.command_result import Runs, result_of
 from splitbrain.bench.testing.quota import quota_failure
-from splitbrain.bench.testing.seeds import SkippedRun
+from splitbrain.bench.testing.seeds import SeedRun
 from splitbrain.reports.model.pass_rule import PlainOutcome
 
 SUITE = """
@@ -38,6 +38,10 @@ def test_parametrized(run_seed, dead):
 def test_alone():
     verify(True)
 
+class TestAlone(unittest.TestCase):
+    def test_lone_method(self):
+        verify(True)
+
 class TestSubtests(unittest.TestCase):
     @splitbrain.seeds(5)
     def test_one_dead_subtest(self, seed):
@@ -49,17 +53,14 @@ class TestSubtests(unittest.TestCase):
 """
 
 
-def test_the_quotas_match_their_definition():
-    for valid, untested, stopped in product(range(8), range(5), range(3)):
-        total = valid + untested + stopped
-        skipped = [SkippedRun("", "inert", "no-fault-effect")] * untested
-        skipped += [SkippedRun("", "vacuous", "stopped-serving")] * stopped
+def test_the_quota_matches_its_definition():
+    for valid, untested, stopped in product(range(12), range(4), range(3)):
+        skipped = [SeedRun("s", "inert", "no-fault-effect", "skipped")] * untested
+        skipped += [SeedRun("s", "vacuous", "stopped-serving", "skipped")] * stopped
         runs = [Runs(PlainOutcome("valid"), valid), *(Runs(PlainOutcome(*each[1:3])) for each in skipped)]
-        passes_series = total > 0 and not stopped and 2 * valid >= total
-        passes_campaign = total > 0 and 5 * len(skipped) <= total
-        assert (result_of(runs, "series").exit_code == 0) == passes_series
-        assert (result_of(runs, "campaign").exit_code == 0) == passes_campaign
-        assert bool(quota_failure(valid, skipped)) == (bool(skipped) and not (passes_series or passes_campaign))
+        passes = valid > 0 and (len(skipped) == 1 or 4 * len(skipped) <= valid)
+        assert (result_of(runs).exit_code == 0) == passes
+        assert bool(quota_failure(valid, skipped)) == (bool(skipped) and not passes)
 
 
 @pytest.mark.slow
@@ -72,6 +73,7 @@ def test_too_many_seeds_that_did_not_recover_fail_their_test(workers, tmp_path):
     output = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True).stdout
     failed = [line.split()[1].rpartition("::")[2] for line in output.splitlines() if line.startswith("FAILED")]
     names = sorted(name.partition("[")[0] for name in failed)
-    assert names == ["test_alone", "test_parametrized", "test_two_dead_seeds", "test_two_dead_subtests"], output
+    lone = ["test_alone", "test_lone_method"]
+    assert names == [*lone, "test_parametrized", "test_two_dead_seeds", "test_two_dead_subtests"], output
     assert any(name.endswith("-2]") for name in failed)
     assert "test_dead.py::test_one_dead_seed: 1 run did not recover" in output

@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 from splitbrain import Fault, Request, Test, UsageError, load, run, verify
 from splitbrain.bench.pipeline.run import save_with_rerun
 from splitbrain.bench.storage.run_directory import read_record
+from splitbrain.bench.testing.seeds import SeedRun, collecting
 from splitbrain.support.units import MILLISECOND
 
 
@@ -98,12 +99,29 @@ def test_a_failure_is_shown_even_if_it_cannot_be_saved(tmp_path: Path) -> None:
         verify("primary_backup", bug="no-backup-ack", faults="none", requests=requests, runs_dir=tmp_path / "runs")
 
 
-def test_an_inconclusive_run_is_skipped() -> None:
+def test_an_inconclusive_run_is_skipped_only_if_other_seeds_follow() -> None:
     late = Fault(unit=0, family="kill", at=19 * 10**9, lasts=10**9)
-    with pytest.raises(SkipTest, match="inconclusive: 1 fault was planned, but it had no effect"):
+    with pytest.raises(AssertionError, match="INCONCLUSIVE  1 fault was planned, but it had no effect"):
         verify(system="ping_pong", schedule=[late])
-    chosen = verify(system="ping_pong", schedule=[late], time=10**9, requests=[Request("ping", input=1, at=0)])
-    assert chosen.record.grade == "inert"  # it is there to fail or not
+    with pytest.raises(AssertionError, match="INCONCLUSIVE"):
+        verify(system="ping_pong", schedule=[late], time=10**9, requests=[Request("ping", input=1, at=0)])
+    runs: list[SeedRun] = []
+    with collecting(runs), pytest.raises(SkipTest):
+        verify(system="ping_pong", schedule=[late])
+    assert [run.reason_code for run in runs] == ["no-fault-effect"]
+
+
+def test_hypothesis_discards_an_inconclusive_example() -> None:
+    grades = []
+
+    @given(st.sampled_from(["1h", "10ms"]))
+    def test(at: str) -> None:
+        grades.append(
+            verify("ping_pong", schedule=[Fault(family="pause", on="s1", at=at, lasts="200ms")], seed=1).grade
+        )
+
+    test()
+    assert grades == ["valid"]
 
 
 def test_usage_errors_have_no_internal_frames() -> None:

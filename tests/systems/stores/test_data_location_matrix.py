@@ -105,8 +105,8 @@ def test_failed_syncs_do_not_reach_other_folders(run_store: Run) -> None:
     assert outcome(result) == ("inert", "data-outside-disk")
 
 
-def test_data_on_both_sides_gets_a_caveat(run_store: Run) -> None:
-    assert outcome(run_store("/tmp", "two-copies")) == ("valid", "data-outside-disk")
+def test_data_in_the_directory_does_not_excuse_data_elsewhere(run_store: Run) -> None:
+    assert outcome(run_store("/tmp", "two-copies")) == ("inert", "data-outside-disk")
 
 
 @pytest.mark.parametrize(

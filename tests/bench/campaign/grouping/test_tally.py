@@ -131,4 +131,4 @@ def test_a_run_with_a_reason_code_matches_known_patterns_and_campaigns_without_c
 def test_unclear_responses_are_named_as_the_reason_for_no_verdict() -> None:
     tally = Tally()
     tally.add(replace(row(0, "unknown"), doubts=("unclear-response",)))
-    assert tally.result("campaign").reason == "no verdict in 1 run of raft: some responses need a declaration"
+    assert tally.result().reason == "no verdict in 1 run of raft: some responses need a declaration"

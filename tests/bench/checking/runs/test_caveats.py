@@ -63,32 +63,25 @@ def test_only_passed_runs_are_counted():
     assert [(each.count, each.passed, each.seed) for each in counts.listed()] == [(1, 1, 1)]
 
 
-def passed_row(*codes, system="s", command="splitbrain run s", **counts):
-    caveats = tuple(Caveat(code, code) for code in codes)
+def passed_row(*caveats, system="s", reached=()):
     test = {"system": system, "workload": "kv", "faults": "kill,messages", "seed": 0}
-    return ResultRow(number=0, grade="valid", command=command, caveats=caveats, tested=RunCounts(**counts), **test)
+    return ResultRow(number=0, grade="valid", caveats=caveats, tested=RunCounts(reached=reached), **test)
 
 
 @pytest.mark.parametrize(
-    ("code", "other_run", "other_test", "is_warning"),
+    ("subject", "other_run", "is_warning"),
     [
-        ("no-failover", passed_row(failovers=1), 0, False),
-        ("no-failover", passed_row(failovers=0), 0, True),
-        ("no-failover", passed_row(failovers=1, system="another"), 1, True),
-        ("fault-never-fired", passed_row(), 0, False),
-        ("fault-never-fired", passed_row(), 1, True),
-        ("fault-never-fired", passed_row(command=""), 0, True),  # A search chose its faults.
-        ("fault-never-fired", passed_row("fault-never-fired", episodes={"messages.drop": 1}), 0, False),
-        ("fault-never-fired", passed_row("fault-never-fired", episodes={"kill": 1}), 0, True),
-        ("incomplete-final-reads", passed_row(failovers=1), 0, True),
-        ("unverified-writes", passed_row(failovers=1), 0, True),
+        ("a failover", passed_row(reached=("a failover",)), False),
+        ("a failover", passed_row(reached=("--faults kill",)), True),
+        ("a failover", passed_row(reached=("a failover",), system="another"), True),
+        ("", passed_row(reached=("a failover",)), True),
     ],
 )
-def test_other_runs_make_up_for_missing_faults_but_not_for_missing_evidence(code, other_run, other_test, is_warning):
-    runs = [(passed_row(code, episodes={"kill": 1}), 0), (other_run, other_test)]
-    for order in (runs, runs[::-1]):
+def test_another_run_makes_up_for_a_caveat_by_reaching_its_subject(subject, other_run, is_warning):
+    rows = [passed_row(Caveat("code", TEXT, subject=subject)), other_run]
+    for order in (rows, rows[::-1]):
         counts = CaveatCounts()
-        for row, test_index in order:
-            counts.add(row, test_index)
-        assert [each.code for each in counts.listed()] == [code]
+        for row in order:
+            counts.add(row)
+        assert [each.code for each in counts.listed()] == ["code"]
         assert counts.warnings() == (counts.listed() if is_warning else [])

@@ -30,8 +30,7 @@ def test_with_a_bound_it_is_an_unconfirmed_failure():
 
 
 @pytest.mark.slow
-def test_beyond_tolerance_it_is_counted_and_tolerated_by_a_campaign():
+def test_beyond_tolerance_it_is_counted_and_tolerated():
     record = record_of(faults="none", beyond_tolerance=True)
     assert (record.grade, record.tested.unrecovered) == ("vacuous", 1)
     assert permits_pass(record)
-    assert not permits_pass(record, "series")

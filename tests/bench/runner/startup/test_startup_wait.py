@@ -53,12 +53,20 @@ def test_only_a_fault_that_can_block_clients_explains_their_wait(family, due):
     assert wait.wake == due
 
 
+def test_faults_without_a_gap_delay_a_wait_only_so_long():
+    wait = serving(1)
+    inject(wait, "kill", ("s1",))
+    inject(wait, "partition", ("s1",), unit=1)
+    wait.fault_ended(0)
+    assert wait.wake == 3 * PATIENCE
+
+
 @pytest.mark.slow
 @pytest.mark.sample
 @pytest.mark.parametrize("length", [{"operations": 60}, {"time": "2s"}])
 def test_a_correct_server_that_starts_slowly_passes(length):
     results = [run("slow_service:system", seed=seed, faults="kill", **length) for seed in range(8)]
-    assert result_of((Runs(result.record) for result in results), "series").exit_code == 0
+    assert result_of(Runs(result.record) for result in results).exit_code == 0
     assert all(result.record.tested.succeeded > 20 for result in results)
     assert all(result.record.tested.restarts for result in results)
 

@@ -1,0 +1,179 @@
+"""A command passes only if few of its runs are inconclusive, and its runs have reached whatever is declared."""
+
+import json
+import shutil
+import sys
+from dataclasses import replace
+from importlib import import_module
+from pathlib import Path
+
+import pytest
+from made_up_runs import run_campaigns_in_process
+
+from splitbrain import Adapter, Fault, Request, Test, Tolerance, Trigger, UsageError, external, run, verify
+from splitbrain.bench.exit_codes import BAD_INPUT, NOT_A_PASS, VALID
+from splitbrain.bench.regression.stored_test import StoredFailure, run_stored
+from splitbrain.bench.runner.prepared_run import deploy
+from splitbrain.bench.testing.quota import quota_failure
+from splitbrain.bench.testing.seeds import collecting
+
+DELAY = Fault(family="messages.delay", at="1ms", lasts="10s", rate=1, delay="2ms")
+"""Clients are served during this fault, so a run with it has tested a fault."""
+KILLS = [Fault(family="kill", at=f"{300 * number}ms", lasts="20ms") for number in range(1, 9)]
+COMMANDS = {
+    "series": "run --seed 0",
+    "search": "run --seed 0 --until-failure --no-shrink",
+    "campaign": "campaign --seed 0 --no-shrink --keep 1",
+}
+UNREACHED = {
+    "never_spared": ("kill,partition", "a kill in the group server"),
+    "never_evaluated": ("swarm", "the invariant watch"),
+    "failing_admin": ("admin,pause", "a successful admin unsupported"),
+}
+"""For each system, the faults of its test, and the subject that it never reaches."""
+
+
+@pytest.fixture(autouse=True)
+def declared(in_tmp_path, monkeypatch):
+    shutil.copy(Path(__file__).with_name("declared.py"), "declared.py")
+    monkeypatch.syspath_prepend(Path.cwd())
+    run_campaigns_in_process(monkeypatch)
+    yield import_module("declared")
+    del sys.modules["declared"]
+
+
+@pytest.mark.slow
+@pytest.mark.long_except("correct-series", "slow_restart-series")
+@pytest.mark.parametrize("command", COMMANDS)
+@pytest.mark.parametrize("system", ["correct", "slow_restart"])
+def test_a_correct_system_passes(system, command, cli):
+    summary = json.loads(
+        cli(COMMANDS[command], f"declared:{system}", "--seeds=20", "-j1", "--json", expect=VALID).stdout
+    )
+    assert summary["tested"]["missed"] == []
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("system", "command"),
+    [*((system, "series") for system in UNREACHED), ("never_evaluated", "search"), ("never_evaluated", "campaign")],
+)
+def test_a_command_that_never_reaches_something_declared_is_inconclusive(system, command, cli):
+    faults, subject = UNREACHED[system]
+    options = f"declared:{system} --faults {faults} --seeds 20 -j1 --json"
+    summary = json.loads(cli(f"{COMMANDS[command]} {options}", expect=NOT_A_PASS).stdout)
+    assert summary["verdicts"]["valid"] >= 16
+    assert subject in [caveat["subject"] for caveat in summary["tested"]["missed"]]
+
+
+def test_a_short_run_passes_and_names_what_it_missed():
+    record = run("declared:never_evaluated", faults=[DELAY], seed=0).record
+    assert (record.grade, record.invariants) == ("valid", ())
+    assert [(each.subject, each.chances) for each in record.caveats] == [("the invariant watch", 1)]
+
+
+def test_a_run_without_faults_is_no_chance_for_an_invariant():
+    (caveat,) = run("declared:never_evaluated", faults="none", operations=10, seed=0).record.caveats
+    assert caveat.chances == 0
+
+
+def test_a_long_run_has_enough_chances_on_its_own():
+    calls = [Fault(family="admin", at=f"{100 * number}ms", lasts="50ms") for number in range(1, 21)]
+    record = run("declared:failing_admin", faults=[*calls, DELAY], operations=150, seed=0).record
+    assert (record.grade, record.reason_code) == ("vacuous", "unreached")
+
+
+@pytest.mark.parametrize(("count", "passes"), [(9, True), (10, False)])
+def test_the_seeds_of_a_test_add_up_their_chances(count, passes):
+    runs = []
+    with collecting(runs):
+        verify("declared:never_evaluated", faults=[DELAY], operations=40, seed=0)
+    assert (not quota_failure(count, runs * count)) == passes
+
+
+def test_a_lone_test_of_a_system_that_refuses_most_requests_fails():
+    with pytest.raises(AssertionError, match=r"^INCONCLUSIVE"):
+        verify("declared:refuses", faults=[DELAY], seed=0)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("fix", "status"), [("correct", "passed"), ("refuses", "inconclusive")])
+def test_a_fix_that_refuses_most_requests_is_no_fix(fix, status):
+    assert run("declared:amnesia", faults=KILLS, seed=0).grade == "invalid"
+    fixed = Test(f"declared:{fix}", faults=KILLS, seed=0)
+    assert run_stored(fixed, StoredFailure(lambda failure: True)).status == status
+
+
+def test_an_explicit_request_must_be_served_without_faults():
+    requests = [
+        Request("write", "x", 1, at="1ms"),
+        Request("read", "x", at="50ms"),
+        Request("read", "ignored", at="1s"),
+    ]
+    test = Test("declared:correct", faults="none", requests=requests, time="2s")
+    assert run(test).record.reason_code == "unserved-request"
+    with collecting([]), pytest.raises(AssertionError, match=r"^INCONCLUSIVE"):
+        verify(test)
+
+
+@pytest.mark.slow
+def test_an_explicit_request_that_a_fault_blocks_must_be_served_after_it():
+    requests = [Request("write", "x", 1, at="1ms"), Request("read", "x", at="50ms"), Request("read", "x", at="600ms")]
+    options = {"faults": [Fault(family="kill", at="500ms", lasts="3s")], "requests": requests, "time": "4s"}
+    assert verify("declared:correct", **options).history.operations[-1].outcome != "ok"
+    with pytest.raises(AssertionError, match=r"^INVALID"):
+        verify("declared:hangs", **options)
+
+
+def test_a_misnamed_group_is_refused(cli):
+    assert "did you mean server?" in cli("campaign declared:misnamed --seeds 20 -j1", expect=BAD_INPUT).stderr
+
+
+@pytest.mark.parametrize(
+    ("of_model", "of_deployment", "of_system", "message"),
+    [
+        ({"groups": {"server": Tolerance(), "backup": Tolerance(kill=1)}}, {}, {}, "no group 'backup'"),
+        ({"swarm": ("pause", "kil")}, {}, {}, "did you mean kill"),
+        ({"shapes": {"halfs": 1}}, {}, {}, "did you mean halves"),
+        ({}, {"groups": {"s1": "server", "s2": "server"}}, {}, "no server 's2'"),
+        ({}, {"client_options": ("isolation",)}, {}, "no option 'isolation'"),
+        ({}, {"admin": None}, {}, "no node performs"),
+        ({}, {}, {"defaults": {"client": 9}}, "did you mean clients"),
+    ],
+)
+def test_a_name_that_matches_nothing_is_refused(of_model, of_deployment, of_system, message, declared):
+    model = replace(declared.correct.fault_model, **of_model)
+    deployment = replace(declared.deploy("", 1, None), **of_deployment)
+    system = replace(declared.correct, fault_model=model, deploy=lambda servers, bug: deployment, **of_system)
+    with pytest.raises(UsageError, match=message):
+        deploy(system, Test("declared:correct"))
+
+
+def test_a_group_may_be_empty_in_a_small_cluster(declared):
+    def with_backups(servers, bug):
+        groups = {f"s{number}": "backup" if number else "server" for number in range(servers)}
+        return replace(declared.deploy("", 1, None), servers=dict.fromkeys(groups, declared.Server), groups=groups)
+
+    model = replace(declared.correct.fault_model, groups={"server": Tolerance(), "backup": Tolerance(kill=1)})
+    system = replace(declared.correct, fault_model=model, deploy=with_backups, servers=3)
+    assert deploy(system, Test("declared:correct", servers=1)).groups == {"s0": "server"}
+
+
+@pytest.mark.parametrize(
+    ("fields", "message"),
+    [
+        ({"family": "messages.loss", "rate": 0.5, "type": "Asks"}, "did you mean Ask"),
+        ({"family": "kill", "at": Trigger(moment="deliver", type="Replies")}, "no message class 'Replies'"),
+        ({"family": "admin", "type": "compcat"}, "no operation 'compcat'"),
+    ],
+)
+def test_a_name_in_a_schedule_that_matches_nothing_is_refused(fields, message):
+    with pytest.raises(UsageError, match=message):
+        run("declared:correct", faults=[Fault(**{"at": "1s", "lasts": "1s", **fields})])
+
+
+@pytest.mark.parametrize("name", ["diferences", "cheks", "admins", "fail_on_logs"])
+def test_a_misspelled_member_of_an_adapter_is_refused(name):
+    system = external("misspelled", "", type("Misspelled", (Adapter,), {name: None})(), workloads=["register"])
+    with pytest.raises(UsageError, match=f"Misspelled.{name} is never used"):
+        deploy(system, Test("declared:correct"))
