@@ -13,7 +13,7 @@ MEGABYTE: Final = 1_000_000
 
 MAX_SERVERS: Final = 100
 MAX_CLIENTS: Final = 1_000
-MAX_KEYS: Final = 10_000
+MAX_KEYS: Final = 100_000
 
 MAX_RESPONSE_BYTES: Final = 16 * MEGABYTE
 """The size of one response to a client."""
