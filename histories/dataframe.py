@@ -9,10 +9,11 @@ lazy import pandas as pd
 from splitbrain.errors import HistoryError, UsageError
 
 from .field_mapping import FieldMapping, Options, RawOption, parse
-from .formats.field_names import EXPORTED_COLUMNS
+from .formats.field_names import EXPORTED_COLUMNS, UNRESOLVED
 from .history import History
 from .operation import Operation
 from .value import to_value
+lazy from .dictionaries import as_json
 lazy from .formats.detect import has_operations
 lazy from .formats.inference.exported_table import ORDER_OF_TIES, orders_ties
 lazy from .general_reader import read
@@ -24,7 +25,8 @@ def to_pandas(history: History) -> pd.DataFrame:
     Columns: `index`, `process`, `f`, `key`, `input`, `output`, `outcome`, `call` and `return` (positions in the order
     of events), `invoked` and `completed` (nanoseconds), `node`, `error`. Missing numbers and strings are `pd.NA`;
     `key`, `input` and `output` hold the values themselves, so None there is null. `attrs["coarse"]` is
-    `History.coarse`. Imports pandas.
+    `History.coarse`. If the history's file is inconclusive because it is ambiguous or truncated, the column
+    `unresolved` has the reason. Imports pandas.
     """
     operations = history.operations
     columns = {
@@ -43,6 +45,8 @@ def to_pandas(history: History) -> pd.DataFrame:
         "error": pd.Series([op.error for op in operations], dtype="string"),
     }
     frame = pd.DataFrame(columns)
+    if unresolved := history.for_export().source.unresolved:
+        frame[UNRESOLVED] = pd.Series(unresolved, frame.index, dtype="category")
     frame.attrs["coarse"] = history.coarse
     return frame
 
@@ -79,6 +83,8 @@ def from_pandas_with(frame: pd.DataFrame, options: Options) -> History:
 def _from_exported(frame: pd.DataFrame, coarse: bool | None, options: Options) -> History:
     """Invert `to_pandas`. `coarse` is None if the frame has lost its `attrs`, as it does in a CSV file."""
     history = History([_operation(row) for row in frame.to_dict("records")], coarse=bool(coarse))
+    if UNRESOLVED in frame and (reasons := [*filter(None, frame[UNRESOLVED])]):
+        return history.with_source(unresolved=str(reasons[0]))
     is_order_known = coarse is not None or ("fields", "call") in options
     if is_order_known or "completed" not in frame or not orders_ties(frame.to_dict("list")):
         return history
@@ -89,8 +95,8 @@ def _from_exported(frame: pd.DataFrame, coarse: bool | None, options: Options) -
 def _inferred(frame: pd.DataFrame, options: Options) -> History:
     # pandas converts integer columns with missing values to floats, so a written 3 would be read as 3.0.
     plain = frame.convert_dtypes()
-    for name in plain.select_dtypes("timedelta"):
-        plain[name] = plain[name].dt.total_seconds()
+    for name in plain:
+        plain[name] = _for_json(plain[name])
     # As JSON Lines, the frame goes through the same inference as a file.
     data = plain.to_json(orient="records", lines=True, date_format="iso", date_unit="ns", double_precision=15).encode()
     has_fields = any(option in ("fields", "none") for option, _ in options)
@@ -106,6 +112,27 @@ def _inferred(frame: pd.DataFrame, options: Options) -> History:
             for field in history.reading.fields.get(meaning, ()):
                 _require_exact_integers(frame, field)
     return history
+
+
+def _for_json(column: pd.Series[Any]) -> pd.Series[Any]:
+    """Convert the times and the Python objects that `to_json` cannot write, or writes in another form."""
+    if column.dtype.kind == "m":
+        return column.astype("timedelta64[ns]").dt.total_seconds()
+    if column.dtype.kind == "M":
+        return pd.to_datetime(column.astype(object), utc=True) if isinstance(column.dtype, pd.ArrowDtype) else column
+    if column.dtype.kind in "OSV" and not isinstance(column.dtype, pd.StringDtype):
+        return column.astype(object).map(_without_bytes)
+    return column
+
+
+def _without_bytes(value: Any) -> Any:
+    if isinstance(value, bytes | bytearray):
+        return as_json(bytes(value))
+    if isinstance(value, dict):
+        return {_without_bytes(name): _without_bytes(item) for name, item in value.items()}
+    if isinstance(value, set | frozenset) or getattr(value, "ndim", 0):
+        value = as_json(value)
+    return [*map(_without_bytes, value)] if type(value) in (list, tuple) else value
 
 
 def _require_exact_integers(frame: pd.DataFrame, name: str) -> None:

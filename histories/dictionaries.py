@@ -25,7 +25,7 @@ def from_records(records: Iterable[object], fields: RawOption = "", answers: Raw
 
 def from_records_with(records: Iterable[object], options: Options) -> History:
     """The same as `from_records`, with parsed options."""
-    lines = [json.dumps(_as_dictionary(record), default=_as_json) for record in records]
+    lines = [json.dumps(_as_dictionary(record), default=as_json) for record in records]
     history = read(SOURCE_NAME, "\n".join(lines).encode(), None, options) if lines else History()
     # `reading` is the inferred field mapping. An option that matched nothing in the records is a usage error.
     require_effect(history.reading.unused if history.reading else (), options, history.reading)
@@ -53,7 +53,7 @@ def _as_dictionary(record: object) -> Mapping[Any, Any]:
     return fields
 
 
-def _as_json(value: Any) -> object:
+def as_json(value: Any) -> object:
     """Convert a value that JSON cannot represent: an enum to its name, a set to a list, an unknown type to its repr."""
     if isinstance(value, Enum):
         return value.name

@@ -24,7 +24,8 @@ lazy from .formats.field_names import RANKS
 type Options = Mapping[tuple[str, str], str]
 """Entries of `--fields`, `--answers` and `--f`: `--fields key=term` is `{("fields", "key"): "term"}`.
 
-Several fields may have no meaning, so `--fields none=term` is `{("none", "term"): ""}`.
+Several fields may have no meaning, so `--fields none=term` is `{("none", "term"): ""}`. The choices of an ambiguity may
+also have options of the check: `--model queue` is `{("check", "model"): "queue"}`.
 """
 
 NO_OPTIONS: Final[Options] = {}
@@ -54,6 +55,7 @@ MEANINGS: Final = {
     "invoke": "an invocation",
     "previous": "the string before the append",
     "count": "a count of elements",
+    "input": "the values that were written",
     "decoded": "written values in a different encoding",
 }
 """The possible meanings of a token, with their labels. A token may also map to a JSON value such as `false` or `0`."""
@@ -64,6 +66,10 @@ ECHO: Final = "<input>"
 ALL: Final = "<all>"
 OTHER: Final = "<other>"
 """Wildcard tokens: a response equal to the input, all responses, and all unrecognized errors."""
+SPACES: Final = "<spaces>"
+"""The token for spaces around unquoted keys and values. They are padding (`null`), or belong to the `value`."""
+TEXT_KEYS: Final = "key:<all>"
+"""The token for keys such as "1" beside 1. They are the same key (`decoded`), or another one (`value`)."""
 BLANK_ERROR: Final = "<blank>"
 """The token for `error=""` where other operations have null. In Python, `str(TimeoutError())` is empty."""
 
@@ -99,7 +105,7 @@ class Ambiguity(Struct, frozen=True):
     @property
     def default(self) -> Options:
         """The options of the choice that was applied."""
-        return next(iter(self.choices.values()))
+        return next(iter(self.choices.values()), NO_OPTIONS)
 
     def __str__(self) -> str:
         taken, *others = map(command_line, self.choices.values())
@@ -211,6 +217,11 @@ def field_option(meaning: str, *names: str, unit: str = "") -> Options:
     return {("fields", meaning): "+".join(names) + (f":{unit}" if unit and names else "")}
 
 
+def check_option(name: str, value: str) -> Options:
+    """Return `--model`, `--initial` or `--workload` with this value."""
+    return {("check", name): value}
+
+
 def spelled_fields(meaning: str, *names: str, unit: str = "") -> str:
     """Spell `field_option` for advice."""
     return command_line(field_option(meaning, *names, unit=unit))
@@ -233,13 +244,18 @@ def command_line(options: Options) -> str:
     for (flag, name), meaning in options.items():
         if flag == "f":
             flags[flag].append(assignments({name: meaning}))
+        elif flag == "check":
+            flags[name] = [meaning]
         elif flag != "none":
             flags[flag].append(f"{name}={quoted(meaning, ',')}" if name else meaning)
     if unused := [quoted(name, ",+") for flag, name in options if flag == "none"]:
         flags["fields"].append(f"none={'+'.join(unused)}")
     texts = {flag: ",".join(entries) for flag, entries in flags.items() if entries}
     shell = " ".join(f"--{flag} {quote(text)}" for flag, text in texts.items())
-    return str(Advice(shell, python=", ".join(f"{flag}={text!r}" for flag, text in texts.items())))
+    arguments: dict[str, object] = {**texts}
+    if "initial" in texts:  # In Python it is no JSON text, and None means that it is not given.
+        arguments["initial"] = {} if texts["initial"] == "null" else msgspec.json.decode(texts["initial"])
+    return str(Advice(shell, python=", ".join(f"{flag}={argument!r}" for flag, argument in arguments.items())))
 
 
 def option_text(raw_option: RawOption) -> str:

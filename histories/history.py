@@ -21,7 +21,7 @@ from .argument_errors import argument_error, conversion_advice
 from .column_functions import time_range
 from .columns import OUTCOMES, Columns
 from .event import Event, NemesisEvent
-from .field_mapping import FieldMapping, Options, RawOption
+from .field_mapping import COUNT, FieldMapping, Options, RawOption
 from .labels import NO_LABELS, Labels
 from .operation import Operation, Outcome, Value
 from .pairing import events_of, paired
@@ -307,6 +307,14 @@ class History:
         """Return a copy with a function that rereads its file with additional options."""
         loaded = self.with_columns(self.columns)  # Its copies share one `columns` object, which `_reread` tests.
         return loaded.with_source(file=File(read, loaded))
+
+    def for_export(self) -> History:
+        """Return a copy that is marked as unresolved if it would get another verdict without its file."""
+        source, reading = self.source, self.reading or FieldMapping()
+        may_differ = reading.questions or reading.with_meaning(COUNT) or source.last_line or source.truncation
+        if source.unresolved or not (may_differ or source.unjudged):
+            return self
+        return self.with_source(unresolved=resolve("splitbrain.bench.checking.files.check:unresolved_reason")(self))
 
     def _metadata(self) -> dict[str, object]:
         """All fields but the operations."""

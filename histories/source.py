@@ -25,6 +25,8 @@ class LastLine(Struct, frozen=True):
     is_doubtful: bool = False
     start: int | None = None
     """The offset from which the file was not read, if known."""
+    last_word: str = ""
+    """The last field of a doubtful line that counts, if it is a single word."""
 
 
 class Truncation(Struct, frozen=True):
@@ -51,6 +53,8 @@ class Source[H](Struct, frozen=True):
     """The initial value that the file format prescribes. Reads of it were loaded as reads of null."""
     unjudged: str = ""
     """Describes missing data that could hide a violation. If set, the history cannot be reported as valid."""
+    unresolved: str = ""
+    """The reason why the file from which it was saved has no verdict. If set, this history has none either."""
     process_splits: ProcessSplits = ProcessSplits()
     """The operations that the reader moved to new processes."""
     has_original_lines: bool = True

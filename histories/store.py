@@ -137,9 +137,11 @@ def save(history: History, path: str | os.PathLike[str], format: str | None = No
     """Write the history to a file in Splitbrain's format, from which `load` returns an equal history.
 
     With format `jepsen` or an `.edn` suffix, writes EDN for Knossos and Elle, without the warnings. A `.gz`, `.bz2`,
-    `.xz` or `.zst` suffix enables compression. An existing file is replaced only after the write succeeds. Raises
-    `RunDirectoryError` if writing fails, `HistoryError` if the history contains something that is not a `Value`, and
-    `UsageError` for an unknown format.
+    `.xz` or `.zst` suffix enables compression. An existing file is replaced only after the write succeeds. The history
+    of an ambiguous or truncated file is checked first. If it is inconclusive, so is the saved file.
+
+    Raises `RunDirectoryError` if writing fails, `HistoryError` if the history contains something that is not a `Value`
+    or is such an inconclusive one in EDN, and `UsageError` for an unknown format.
     """
     if not isinstance(history, History):
         raise argument_error("save() takes a history and a path, as in save(history, 'history.jsonl')", history)
@@ -150,7 +152,7 @@ def save(history: History, path: str | os.PathLike[str], format: str | None = No
     format = format or _format_of(target.with_suffix("") if compressor else target)
     if format not in WRITERS:
         raise UsageError(f"cannot write format {format!r}: the writable formats are {', '.join(WRITERS)}")
-    content = resolve(WRITERS[format], __package__)(history)
+    content = resolve(WRITERS[format], __package__)(history.for_export())
     try:
         output_file.write(path, [import_module(compressor).compress(content) if compressor else content])
     except (OSError, ValueError) as error:

@@ -2,9 +2,10 @@
 
 The rule is the same for every format. A line that is certainly whole counts (`formats/last_line.py`). A line that is
 visibly truncated, or that causes an error, is ignored with a warning. Any other line counts too, but the history can be
-read again `WITHOUT_LAST_LINE`, so that the check can tell whether its verdict depends on that line.
+read again `WITHOUT_LAST_LINE` or `WITH_ENDING`, so that the check can tell whether its verdict depends on that line.
 """
 
+import re
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import Final
@@ -22,6 +23,8 @@ from .source import LastLine
 
 WITHOUT_LAST_LINE: Final = ("last line", "")
 """The option of `History.reread` that ignores a doubtful last line."""
+WITH_ENDING: Final = ("last line", "ending")
+"""The option of `History.reread` that completes the doubtful last line of a single file with this text."""
 
 type Contents = Mapping[str, bytes]
 """The text of each file of a history, by its path."""
@@ -51,6 +54,12 @@ def _lines_before(path: str, data: bytes, line: OpenLine) -> Sequence[int]:
     return lines_in(path, data[: line.start], None, NO_OPTIONS)[0]
 
 
+def _last_word(data: bytes) -> str:
+    """Return the last field of the text if it is a single word, and otherwise ""."""
+    word = re.search(rb"(?:[,;|=\t]|:\w+ ) *([\w.+-]+)\Z", data[-200:])
+    return word[1].decode() if word else ""
+
+
 class _Files(Struct, frozen=True):
     """The files of one history, and the open last `lines` of some."""
 
@@ -63,6 +72,9 @@ class _Files(Struct, frozen=True):
         if WITHOUT_LAST_LINE in more:
             ignored = {**dict.fromkeys(self.lines, ""), **ignored}
         options = {key: value for key, value in {**options, **more}.items() if key != WITHOUT_LAST_LINE}
+        if WITH_ENDING in options:
+            ending = f"{options.pop(WITH_ENDING)}\n".encode()
+            return self.read({path: data + ending for path, data in self.contents.items()}, options)
         shortened = {path: self.contents[path][: self.lines[path].start] for path in ignored}
         history = self.read({**self.contents, **shortened}, options)
         if history.source.last_line and len(self.contents) == 1:  # The parser has found an unclosed record.
@@ -81,7 +93,8 @@ class _Files(Struct, frozen=True):
             fields, lines = partial(whole_fields, data, line), partial(_lines_before, path, data, line)
             history = with_lost_records(history, last_line, data, fields, len(self.contents), lines)
         if doubtful:
-            last_line = LastLine(self._location(doubtful[0]), is_ignored=False, is_doubtful=True)
+            word = _last_word(self.contents[doubtful[0]]) if len(self.contents) == 1 else ""
+            last_line = LastLine(self._location(doubtful[0]), is_ignored=False, is_doubtful=True, last_word=word)
             history = history.with_source(last_line=last_line)
         return history.with_reader(partial(self.history, ignored, options)) if doubtful or history.reread else history
 

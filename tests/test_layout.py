@@ -49,7 +49,7 @@ ORDERS = {
 }
 """The entries of these packages. Each may import only from entries before it."""
 MAY_LOAD_LATE = {
-    "histories/history.py": ("histories.", "checkers.linearizability.as_porcupine", "reports."),
+    "histories/history.py": ("histories.", "checkers.linearizability.as_porcupine", "reports.", "bench.checking."),
     "checkers/verdict.py": ("reports.",),
     "bench/definition/catalogue.py": ("bench.workloads.", "bench.labs.", "bench.applications.", "bench.runtimes."),
     "bench/pipeline/run_result.py": ("bench.pipeline.run",),

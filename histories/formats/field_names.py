@@ -100,6 +100,8 @@ RANKS: Final = {
 STANDARD_NAMES: Final = words("process client clientid f op operation key value in out input output call return")
 """Names that take precedence over other names with the same meaning."""
 
+UNRESOLVED: Final = "unresolved"
+"""The column of `History.to_pandas` that keeps a history inconclusive."""
 EXPORTED_COLUMNS: Final = frozenset(
     ("index", "process", "f", "key", "input", "output", "outcome", "call", "return", "invoked")
 )

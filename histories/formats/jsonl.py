@@ -18,7 +18,7 @@ from .detect import first_line
 from .parsers.lines import UNDECODABLE, RawValue, Source, describe_json_error
 from .rows.plain import read_ours
 
-VERSIONS: Final = (1, 2, 3, 4)
+VERSIONS: Final = (1, 2, 3, 4, 5)
 
 type Int64 = Annotated[int, msgspec.Meta(ge=-(2**63), le=2**63 - 1)]
 
@@ -34,6 +34,7 @@ class _Header(_Line):
     initial: RawValue = None
     coarse: bool = False
     literal: bool = False
+    unresolved: str = ""
 
 
 class _Invoke(_Line, tag="invoke"):
@@ -96,14 +97,14 @@ def read(path: str, data: bytes) -> History:
             nemesis = [NemesisEvent(**asdict(msgspec.json.decode(text, type=_Nemesis))) for text in nemesis_lines]
             return History.from_columns(
                 columns, nemesis, header.warnings, coarse=header.coarse, initial=to_value(header.initial)
-            ).with_source(is_literal=header.literal)
+            ).with_source(is_literal=header.literal, unresolved=header.unresolved)
 
     source.warnings += header.warnings
     try:
         history = History.from_events(map(_to_event, source.lines(_decode, number + 1)), source.warnings)
     except HistoryError as error:  # the event at fault is the one that was read last
         raise source.error_here(error.reason) from None
-    history = history.with_source(is_literal=header.literal)
+    history = history.with_source(is_literal=header.literal, unresolved=header.unresolved)
     if header.initial is None and not header.coarse:
         return history
     return replace(history, initial=to_value(header.initial), coarse=header.coarse)
@@ -135,16 +136,24 @@ def _to_event(line: _Line) -> Event:
 
 def write(history: History) -> bytes:
     """Serialize the history, so that `read` returns an equal one. Raises `HistoryError` for invalid values."""
-    header = to_header(history.warnings, history.initial, coarse=history.coarse, literal=history.source.is_literal)
+    literal, unresolved = history.source.is_literal, history.source.unresolved
+    header = to_header(history.warnings, history.initial, coarse=history.coarse, literal=literal, unresolved=unresolved)
     return b"".join((header, *map(to_line, history.events())))
 
 
 def to_header(
-    warnings: Sequence[str] = (), initial: Value = None, *, coarse: bool = False, literal: bool = False
+    warnings: Sequence[str] = (),
+    initial: Value = None,
+    *,
+    coarse: bool = False,
+    literal: bool = False,
+    unresolved: str = "",
 ) -> bytes:
     """The first line of a file, with its newline."""
     # Use the oldest version that suffices, so that earlier releases can read the file.
-    if literal:
+    if unresolved:
+        version = 5
+    elif literal:
         version = 4
     elif coarse:
         version = 3
@@ -152,7 +161,7 @@ def to_header(
         version = 2
     else:
         version = 1
-    return _encode(_Header("splitbrain", version, tuple(warnings), initial, coarse, literal)) + b"\n"
+    return _encode(_Header("splitbrain", version, tuple(warnings), initial, coarse, literal, unresolved)) + b"\n"
 
 
 def to_line(event: Event) -> bytes:

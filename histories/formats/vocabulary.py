@@ -76,6 +76,8 @@ CONDITIONAL: Final = words("create put-if delete-if")
 REFUSABLE: Final = CONDITIONAL | words("cas acquire release transfer")
 MUTATING_OPS: Final = WRITE_OPS | COUNTER_OPS | COMPARING | REFUSABLE | {"delete"}
 """Groups of operation kinds. Reads need a response, writes need an input, and `REFUSABLE` ones may be rejected."""
+NEED_A_KEY: Final = COUNTER_OPS | {"append"}
+"""The updates that a store such as memcached rejects if the key is missing."""
 
 UNITS: Final = {"ns": 1, "us": 10**3, "ms": 10**6, "s": 10**9}
 _UNIT_ALIASES: Final = {

@@ -6,24 +6,21 @@ its verdict and its command-line options.
 
 Each `Ambiguity` has several choices, of which the first is the default. An *interpretation* is the file as it is read
 with some explicit choices, and defaults for the rest. A choice can reveal further ambiguities, so the interpretations
-form a tree, whose root has only defaults.
+form a tree, whose root has only defaults. Ambiguities come from the file's reader, and from the check of each
+interpretation (assumptions.py and unchecked_responses.py).
 
 `Options` are command-line options as data: `--fields key=term` is `{("fields", "key"): "term"}`.
 """
 
 from collections import deque
 from collections.abc import Callable, Hashable, Sequence
-from dataclasses import replace
 from typing import Final
 
 from msgspec import Struct
 
-from splitbrain.checkers.checker import Budget
-from splitbrain.errors import HistoryError, UsageError
-from splitbrain.histories.field_mapping import MISREAD_VALUES, Ambiguity, FieldMapping, Options, command_line
-from splitbrain.histories.history import History
-from splitbrain.histories.time_limit import OutOfTimeError, time_limit
-from splitbrain.support.real_time import monotonic
+from splitbrain.checkers.linearizability.remaining_budget import Deadline
+from splitbrain.histories.field_mapping import MISREAD_VALUES, Ambiguity, Options, check_option, command_line
+from splitbrain.histories.time_limit import OutOfTimeError
 
 MAX_INTERPRETATIONS: Final = 100
 """The search gives up once it has checked more than this many interpretations of one file."""
@@ -46,20 +43,9 @@ class Comparison(Struct, frozen=True):
 
     sentence: str
     alternatives: tuple[Alternative, ...] = ()
-    unwritten_number: str = ""
-    """The response in question, if it is a number that may be a value or mean "nothing"."""
 
 
-class InterpretationGrade(Struct, frozen=True):
-    """The result of checking one interpretation."""
-
-    grade: str
-    has_model: bool
-    interrupted: bool
-    has_only_writes: bool = False
-
-
-class _Interpretation(Struct, frozen=True):
+class Interpretation(Struct, frozen=True):
     """A checked interpretation of the file.
 
     Attributes:
@@ -103,19 +89,17 @@ class _DecisiveAmbiguity(Struct, frozen=True):
 
 
 def compare_interpretations(
-    history: History, check_history: Callable[[History, Budget], InterpretationGrade], budget: Budget
+    default: Interpretation, check: Callable[[Options], Interpretation], clock: Deadline
 ) -> Comparison:
-    """Check interpretations until two disagree. They share the time limit.
+    """Check interpretations until two disagree.
 
     Raises OutOfTimeError if time runs out before an interpretation has a verdict, because that is not a disagreement.
     """
-    search = _InterpretationSearch(history, check_history, budget)
-    default = search.interpret({})
+    search = _InterpretationSearch(default, check, clock)
     decisive = search.find_decisive_ambiguity(default)
     if decisive is None:
         subjects = ", or ".join(ambiguity.subject for ambiguity in default.ambiguities)
-        agreement = f"the file does not specify {subjects}; every interpretation gives this verdict"
-        return Comparison(agreement if default.grade else "")
+        return Comparison(f"the file does not specify {subjects}; every interpretation gives this verdict")
     asked = [decisive.ambiguity]
     if _is_about_extra_fields(decisive.ambiguity):
         asked = [*filter(_is_about_extra_fields, default.ambiguities)]
@@ -125,9 +109,12 @@ def compare_interpretations(
     covered = [*asked, *filter(_only_confirms_mapping, default.ambiguities)]
     doubts = dict.fromkeys(each.doubt for each in covered if each.doubt)  # further choices, which cannot be checked
     alternatives += [Alternative(doubt.label, "unknown", "", str(doubt.advice)) for doubt in doubts]
+    if number := _unwritten_number(decisive.ambiguity):
+        as_initial = search.alternative("the initial value", check_option("initial", number))
+        alternatives += [as_initial] if as_initial.grade == "valid" else []
     subject = f"what {_field_list(asked)} are" if len(asked) > 1 else decisive.ambiguity.subject
     beginning = "There are too many interpretations to check. Specify" if decisive.is_cut_short else "It depends on"
-    return Comparison(f"{beginning} {subject}:", tuple(alternatives), _unwritten_number(decisive.ambiguity))
+    return Comparison(f"{beginning} {subject}:", tuple(alternatives))
 
 
 def _unwritten_number(ambiguity: Ambiguity) -> str:
@@ -192,44 +179,39 @@ def _has_uncheckable_choice(ambiguity: Ambiguity, grade: str) -> bool:
 class _InterpretationSearch:
     """Checks the interpretations of one file, and caches their verdicts."""
 
-    def __init__(
-        self, history: History, check_history: Callable[[History, Budget], InterpretationGrade], budget: Budget
-    ) -> None:
-        self._history = history
-        self._check_history = check_history
-        self._budget = budget
-        self._deadline = None if budget.seconds is None else monotonic() + budget.seconds
-        self._cache: dict[Hashable, _Interpretation] = {}
+    def __init__(self, default: Interpretation, check: Callable[[Options], Interpretation], clock: Deadline) -> None:
+        self._check = check
+        self._clock = clock
+        self._cache: dict[Hashable, Interpretation] = {(): default}
 
-    def interpret(self, options: Options) -> _Interpretation:
+    def interpret(self, options: Options) -> Interpretation:
         key = tuple(options.items())
         if key not in self._cache:
-            self._cache[key] = self._read_and_check(options)
+            self._cache[key] = self._check(options)
         return self._cache[key]
 
-    def find_decisive_ambiguity(self, root: _Interpretation) -> _DecisiveAmbiguity | None:
+    def find_decisive_ambiguity(self, root: Interpretation) -> _DecisiveAmbiguity | None:
         """Return the ambiguity of `root` that leads to a different verdict, or None.
 
         The search is breadth-first. With two ambiguities whose defaults are a1 and b1, the root's children are {a2} and
         {a1, b2}, and {a2} has the child {a2, b2}. Fixing a1 in the second child avoids a second visit to {a2, b2}.
         """
         # Each entry has an interpretation, and the ambiguity of the root from which it descends.
-        queue = deque[tuple[_Interpretation, Ambiguity | None]]([(root, None)])
+        queue = deque[tuple[Interpretation, Ambiguity | None]]([(root, None)])
         checked_count = 1
         while queue:
             parent, ancestor = queue.popleft()
             for index, ambiguity in enumerate(parent.ambiguities):
                 if not _can_change(ambiguity, parent.grade):
                     continue
-                children = self._try_other_choices(parent, index)
-                checked_count += len(children)
-
                 root_ambiguity = ancestor or ambiguity
                 if parent is root and root.grade and _has_uncheckable_choice(ambiguity, root.grade):
                     return _DecisiveAmbiguity(root_ambiguity)
+                children = self._try_other_choices(parent, index)
+                checked_count += len(children)
                 if any(child.contradicts(root.grade) for child in children):
                     return _DecisiveAmbiguity(root_ambiguity)
-                if checked_count > MAX_INTERPRETATIONS or self._is_out_of_time():
+                if checked_count > MAX_INTERPRETATIONS or self._clock.spent():
                     return _DecisiveAmbiguity(root_ambiguity, is_cut_short=True)
                 queue += [(child, root_ambiguity) for child in children]
         return None
@@ -249,48 +231,13 @@ class _InterpretationSearch:
             return Alternative(label, "unknown", command, next_question=decisive.ambiguity.subject)
         return Alternative(label, interpretation.grade or "unknown", command)
 
-    def _try_other_choices(self, parent: _Interpretation, index: int) -> list[_Interpretation]:
+    def _try_other_choices(self, parent: Interpretation, index: int) -> list[Interpretation]:
         """Check each non-default choice for the ambiguity at `index`, with the defaults for earlier ambiguities."""
-        _default, *choices = parent.ambiguities[index].choices.values()
         interpretations = []
-        for choice in choices:
+        for choice in [*parent.ambiguities[index].choices.values()][1:]:
             interpretation = self.interpret({**parent.options_with_defaults(index), **choice})
             if index and not interpretation.grade:
                 # The default for an earlier ambiguity may conflict with this choice.
                 interpretation = self.interpret({**parent.options, **choice})
             interpretations.append(interpretation)
         return interpretations
-
-    def _read_and_check(self, options: Options) -> _Interpretation:
-        try:
-            history = self._read_with(options)
-            result = self._check_history(history, self._remaining_budget())
-        except HistoryError:  # The file does not allow this interpretation.
-            if options or not self._history.reading:
-                return _Interpretation(options, (), grade="")
-            # The defaults do not work, but other choices may, so keep the root's ambiguities.
-            return _Interpretation(options, self._history.reading.questions, grade="")
-        except UsageError:  # The level or model that the user named does not fit this interpretation.
-            if not options:
-                raise
-            return _Interpretation(options, (), grade="")
-
-        if result.interrupted:
-            raise KeyboardInterrupt
-        if result.grade == "unknown" and self._is_out_of_time():
-            raise OutOfTimeError
-        mapping = history.reading or FieldMapping()  # how the file was read; its `questions` are the open ambiguities
-        grade = result.grade if result.has_model else ""
-        return _Interpretation(options, mapping.questions, grade, mapping.unused, result.has_only_writes)
-
-    def _read_with(self, options: Options) -> History:
-        with time_limit(None if self._deadline is None else self._deadline - monotonic()):
-            return self._history.reread(options) if options and self._history.reread else self._history
-
-    def _remaining_budget(self) -> Budget:
-        if self._deadline is None:
-            return self._budget
-        return replace(self._budget, seconds=max(self._deadline - monotonic(), 0.001))
-
-    def _is_out_of_time(self) -> bool:
-        return self._deadline is not None and monotonic() > self._deadline

@@ -1,170 +1,124 @@
-"""Finds an assumption that may be the only reason why a history is invalid.
+"""The ambiguities that only a check reveals, because they depend on the model or the verdict.
 
-For example, keys are assumed to start empty. If transactions read 0 from keys that were never written, the history is
-checked again with `--initial 0`, and the user sees both verdicts.
+For example, keys are assumed to start empty. If transactions read 0 from keys that were never written, `--initial 0` is
+another choice. ambiguous_input.py checks these choices together with those of the file's reader.
 
-A `Store` is the metadata that Jepsen or Maelstrom saved beside a history, such as the name of its workload.
+A valid history confirms the assumptions about its model and its initial values, so only a violation questions them.
 """
 
 from collections.abc import Iterator
 from typing import Any, Final
 
-from msgspec import Struct
-from msgspec.structs import replace
-
 from splitbrain.checkers import transactions
-from splitbrain.checkers.models import Model, by_name
+from splitbrain.checkers.consistency.clients import doubtful_client_fields
 from splitbrain.checkers.models.initial_values import SINGLE_VALUE_MODELS
 from splitbrain.checkers.models.model_inference import may_have_versions
 from splitbrain.checkers.models.operation_names import functions
 from splitbrain.checkers.models.values import canonical, format_model_value, is_default
-from splitbrain.checkers.verdict import Verdict
+from splitbrain.checkers.responses import STATUS_CODES
+from splitbrain.checkers.verdict import Validity
+from splitbrain.histories.field_mapping import (
+    Ambiguity,
+    Options,
+    UnsupportedChoice,
+    check_option,
+    field_option,
+    option_token,
+)
+from splitbrain.histories.formats.field_names import may_number_requests
 from splitbrain.histories.formats.inference.queues import PUT_AND_GET_SUBJECT, count_signs_of_a_queue
 from splitbrain.histories.history import History
 from splitbrain.histories.initial import as_json
-from splitbrain.histories.jepsen_store import Store
 from splitbrain.histories.operation import BY_KEY, Value
 from splitbrain.histories.transactions.columns import READS
 from splitbrain.histories.transactions.open_reads import recorded
-from splitbrain.reports.formatting.labels import verdict_name
-from splitbrain.support.advice import Advice, spelled
-from splitbrain.support.shell import quote
 
-from .ambiguous_input import Alternative
-from .checker_choice import CheckerChoice
+from .check_result import CheckResult
+from .options import CheckOptions
 
-_MAX_LISTED_KEYS: Final = 10
-"""The maximum number of keys whose initial values are listed in a suggested option."""
 _MIN_SIGNS_OF_A_QUEUE: Final = 3
-"""With fewer stale reads, a store that is also a valid queue is invalid, and gets a note."""
+"""With fewer stale reads, `put` and `get` with a key are the usual example of a faulty store."""
+_REQUEST_ID: Final = UnsupportedChoice("none of them", "record each operation's session")
 
 
-class Assumption(Struct, frozen=True):
-    """The choice that was `taken` and the `other` one, each as a label and command-line options.
-
-    The other choice is checked with `initial`, `store` and `model`.
-    """
-
-    subject: str
-    taken: tuple[str, str]
-    other: tuple[str, str]
-    store: Store
-    initial: str | None = None
-    asks_if: tuple[str, ...] = ("valid",)
-    """The user is asked if the other choice gives one of these verdicts. An unusual choice has none, and gets only a
-    note.
-    """
-    model: Model | None = None
-    has_note: bool = True
-    """Whether the other verdict is mentioned if the user is not asked."""
-
-    def alternatives(self, grade: str) -> tuple[Alternative, ...]:
-        """Return both choices with their verdicts. `grade` is the verdict of the other choice."""
-        taken_label, taken_options = self.taken
-        other_label, other_options = self.other
-        return Alternative(taken_label, "invalid", taken_options), Alternative(other_label, grade, other_options)
-
-    def notes(self, grade: str, sentence: str) -> tuple[str, ...]:
-        """Describe the other choice's verdict, unless that choice is unusual and does not make the history valid."""
-        if not self.has_note or (not self.asks_if and grade != "valid"):
-            return ()
-        _, options = self.other
-        return (f"with {options} it is {verdict_name(grade)}: {sentence}",)
+def assumptions_behind(result: CheckResult, options: CheckOptions) -> Iterator[Ambiguity]:
+    """Yield the assumptions that may be the only reason why the result is not valid."""
+    if status_codes := _status_codes(result):
+        yield status_codes
+    if result.verdicts[0].validity is not Validity.INVALID:
+        return
+    for subject, choices in (*_other_models(result, options), *_other_initial_values(result)):
+        yield Ambiguity(subject, choices, only_excuses=True)
 
 
-def doubtful_assumption(choice: CheckerChoice, verdict: Verdict, store: Store) -> Assumption | None:
-    """Return a doubtful assumption behind an invalid verdict, or None."""
+def client_ambiguity(history: History) -> Ambiguity | None:
+    """Offer each field that may identify the sessions, if the guessed one hardly ever repeats."""
+    fields = doubtful_client_fields(history)
+    if not fields:
+        return None
+    choices = {f"client `{field}`": field_option("client", field) for field in fields}
+    return Ambiguity("which field is the client", choices, _REQUEST_ID if may_number_requests(fields[0]) else None)
+
+
+def _status_codes(result: CheckResult) -> Ambiguity | None:
+    """`inc → 200` may be a total or a status. The checker lists such responses if its verdict depends on them."""
+    codes: Any = result.verdicts[0].details.get(STATUS_CODES)
+    mapping = result.history.reading
+    if not codes or mapping is None or result.history.reread is None:
+        return None
+    names = [f for f, kind in mapping.names.items() if kind in codes]
+    keys = [("answers", f"{option_token(f)}:{token}") for f in names for token in codes[mapping.names[f]]]
+    choices = {"results": dict.fromkeys(keys, "value"), "status codes": dict.fromkeys(keys, "ok")}
+    return Ambiguity(f"what the responses to {' and '.join(names)} are", choices)
+
+
+def _other_models(result: CheckResult, options: CheckOptions) -> Iterator[tuple[str, dict[str, Options]]]:
+    """Yield a subject and choices for each other model that the operations suit, besides the inferred one."""
+    history, model = result.history, result.choice.model
+    if not result.choice.is_inferred or model is None:
+        return
+    names = functions(history)
+    inferred = check_option("model", model.name)
+
+    # If missing keys read as 0 initially, they may do so after a delete too.
+    kind, _, initial = model.name.partition(":")  # as in "register:0"
+    if kind in SINGLE_VALUE_MODELS and initial in ("0", '""', "false") and "delete" in names:
+        yield "the value of a deleted key", {"nothing": check_option("model", kind), initial: inferred}
+    if options.initial is not None:
+        return
+
     # Operations marked as final suggest an eventually consistent counter, whose earlier reads may be stale.
-    if choice.is_inferred and store.final and choice.model is not None and choice.model.name == "counter":
-        return Assumption(
-            "which reads must return the total",
-            ("all reads", spelled("model", "counter")),
-            ("reads marked :final?", "--workload pn_counter"),
-            replace(store, workload="pn-counter"),
-        )
+    if model.name == "counter" and options.store.final:
+        final_reads = check_option("workload", "pn_counter")
+        yield "which reads must return the total", {"all reads": inferred, "reads marked :final?": final_reads}
+    if model.name == "kv" and names == {"get", "put"} and may_have_versions(history):
+        yield "what the pairs are", {"plain values": inferred, "[value, version]": check_option("model", "versioned")}
+
+    taken = {"a queue" if model.name == "queue" else "a register": inferred}
+    if history.reading and any(each.subject == PUT_AND_GET_SUBJECT for each in history.reading.questions):
+        # The reader offers a queue and a stack. No renaming of operations selects a priority queue.
+        yield PUT_AND_GET_SUBJECT, taken | {"a priority queue": check_option("model", "priority-queue")}
+    elif names == {"get", "put"} and count_signs_of_a_queue(history) >= _MIN_SIGNS_OF_A_QUEUE:
+        yield PUT_AND_GET_SUBJECT, taken | {"a queue": check_option("model", "queue")}  # as with `key=jobs`
+
+
+def _other_initial_values(result: CheckResult) -> Iterator[tuple[str, dict[str, Options]]]:
+    """Propose the values that transactions read but never wrote, unless a key has several of them."""
+    verdict, history = result.verdicts[0], result.choice.history
     findings: Any = verdict.details.get("findings", ())
     has_unwritten_value = any(finding["anomaly"] == "value nobody wrote" for finding in findings)
     # `EVERY` has the isolation levels, whose checkers are named after them.
-    if has_unwritten_value and verdict.checker in transactions.EVERY and choice.history.initial is None:
-        return _assumption_about_initial_values(choice.history, store)
-    return None
-
-
-def assumption_about_deletes(choice: CheckerChoice, history: History, store: Store) -> Assumption | None:
-    """Question the value of deleted keys. If missing keys read as 0 initially, they may do so after a delete too."""
-    if not choice.is_inferred or not choice.model:
-        return None
-    kind, _, initial = choice.model.name.partition(":")  # as in "register:0"
-    if kind not in SINGLE_VALUE_MODELS or initial not in ("0", '""', "false") or "delete" not in functions(history):
-        return None
-    name = f"{kind}:{initial}"
-    taken = ("nothing", spelled("model", kind))
-    other = (initial, _model_option(name))
-    return Assumption("the value of a deleted key", taken, other, store, initial, model=by_name(name))
-
-
-def assumption_about_versions(choice: CheckerChoice, history: History, store: Store) -> Assumption | None:
-    """Question whether pairs are plain values, if they could also be values with their versions."""
-    if not choice.is_inferred or not choice.model or choice.model.name != "kv":
-        return None
-    if functions(history) != {"get", "put"} or not may_have_versions(history):
-        return None
-    taken = ("plain values", spelled("model", "kv"))
-    other = ("[value, version]", spelled("model", "versioned"))
-    return Assumption("what the pairs are", taken, other, store, model=by_name("versioned"))
-
-
-def assumption_about_priorities(choice: CheckerChoice, history: History, store: Store) -> Assumption | None:
-    """Offer a priority queue if `put` and `get` may use a queue. No renaming of operations selects that model."""
-    if not choice.is_inferred or not choice.model or not history.reading:
-        return None
-    if all(ambiguity.subject != PUT_AND_GET_SUBJECT for ambiguity in history.reading.questions):
-        return None
-    taken = ("a queue" if choice.model.name == "queue" else "a register", _model_option(choice.model.name))
-    other = ("a priority queue", spelled("model", "priority-queue"))
-    return Assumption(PUT_AND_GET_SUBJECT, taken, other, store, model=by_name("priority-queue"), has_note=False)
-
-
-def assumption_about_keyed_queues(choice: CheckerChoice, history: History, store: Store) -> Assumption | None:
-    """Offer a queue for `put` and `get` with a key, which may be a queue's name, as in `key=jobs`."""
-    if not choice.is_inferred or not choice.model or functions(history) != {"get", "put"}:
-        return None
-    signs = count_signs_of_a_queue(history)
-    if not signs:
-        return None
-    taken = ("a register", _model_option(choice.model.name))
-    other = ("a queue", spelled("model", "queue"))
-    is_likely = signs >= _MIN_SIGNS_OF_A_QUEUE
-    asks_if = ("valid",) if is_likely else ()
-    return Assumption(
-        PUT_AND_GET_SUBJECT, taken, other, store, asks_if=asks_if, model=by_name("queue"), has_note=not is_likely
-    )
-
-
-def _model_option(name: str) -> str:
-    return str(Advice(f"--model {quote(name)}", f"model={name!r}"))
-
-
-def _assumption_about_initial_values(history: History, store: Store) -> Assumption | None:
-    """Propose the values that were read but never written as initial values, unless a key has several of them."""
+    if not has_unwritten_value or verdict.checker not in transactions.EVERY or history.initial is not None:
+        return
     reads = {canonical(read): read for read in _unwritten_reads(history)}.values()  # distinct (key, value) pairs
     values = {canonical(value): value for _, value in reads}
     values_by_key = {str(key): value for key, value in reads}
-    is_uniform = len(values) == 1
-    if not reads or (not is_uniform and len(values_by_key) < len(reads)):
-        return None
-
-    initial: Value = next(iter(values.values())) if is_uniform else (BY_KEY, tuple(values_by_key.items()))
-    argument = as_json(initial) if is_uniform or len(values_by_key) <= _MAX_LISTED_KEYS else '{"KEY": VALUE, …}'
-    in_python = repr(initial) if is_uniform else argument
-    return Assumption(
-        "the initial value of the keys",
-        taken=("nothing", str(Advice("--initial null", "initial={}"))),
-        other=(format_model_value(initial), str(Advice(f"--initial {quote(argument)}", f"initial={in_python}"))),
-        store=store,
-        initial=as_json(initial),
-        asks_if=("valid", "unknown") if is_default(initial) else (),  # Only 0, "" and false are usual initial values.
-    )
+    if not reads or len(values_by_key) < len(reads):
+        return
+    initial: Value = next(iter(values.values())) if len(values) == 1 else (BY_KEY, tuple(values_by_key.items()))
+    if len(reads) > 1 or is_default(initial):  # A single value other than 0, "" or false is a corrupt read.
+        choices = {"nothing": "null", format_model_value(initial): as_json(initial)}
+        yield "the initial value of the keys", {label: check_option("initial", text) for label, text in choices.items()}
 
 
 def _unwritten_reads(history: History) -> Iterator[tuple[Value, Value]]:

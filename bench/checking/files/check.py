@@ -97,6 +97,21 @@ def check_until_counterexample(source: str | History, options: CheckOptions, bud
     return checked
 
 
+def unresolved_reason(history: History) -> str:
+    """Return why an exported copy of a loaded history must have no verdict, or "" if it gets the same one."""
+    exported = History.from_columns(history.columns, coarse=history.coarse, initial=history.initial)
+    try:
+        with advice_for_python():
+            original, copy = (next(check_history(each, CheckOptions(), Budget())) for each in (history, exported))
+    except HistoryError, UsageError:
+        return "the original file has open questions: check it instead"
+    if original.grade == copy.grade != "unknown":
+        return ""
+    if original.grade != "unknown":
+        return "the verdict depends on how the original file was read: check it instead"
+    return f"the original file is inconclusive ({original.sentence.removesuffix(':')}): check it instead"
+
+
 def chosen_model(model: object) -> Model | Checker | None:
     """Resolve the argument `model`."""
     if model is None:

@@ -1,9 +1,8 @@
 """Checks a file, a run directory or a `History`. The command line and `splitbrain.check` both call this module.
 
 1. Load the history.
-2. If the file is ambiguous, check each interpretation of it (ambiguous_input.py).
-3. Choose the checkers (checker_choice.py), and run them in stages.
-4. If the history is invalid, test whether an assumption is the only reason (assumptions.py).
+2. Choose the checkers (checker_choice.py), and run them in stages.
+3. If the reader or the check had to guess, check each other interpretation too (ambiguous_input.py).
 
 `history.reading` is the `FieldMapping` with which a file was read, if it needed one. Its `questions` are the
 ambiguities, and its `answers` the meanings of responses. `history.reread` reads the file again with further options.
@@ -11,11 +10,9 @@ ambiguities, and its `answers` the meanings of responses. `history.reread` reads
 """
 
 import os
-from collections.abc import Callable, Iterable, Iterator
-from contextlib import suppress
-from functools import cache, partial
+from collections.abc import Iterator
+from functools import partial
 from itertools import chain
-from typing import Any
 lazy from pathlib import Path
 
 from msgspec import Struct
@@ -28,7 +25,7 @@ from splitbrain.checkers.linearizability.remaining_budget import Deadline
 from splitbrain.checkers.models import Model, NoModelError
 from splitbrain.checkers.models.catalogue import ADVICE
 from splitbrain.checkers.models.operation_names import renamed, with_standard_names
-from splitbrain.checkers.responses import COUNTER_UPDATES, STATUS_CODES
+from splitbrain.checkers.responses import COUNTER_UPDATES
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.errors import (
     ContractError,
@@ -40,14 +37,7 @@ from splitbrain.errors import (
     UsageError,
 )
 from splitbrain.histories import files, initial
-from splitbrain.histories.field_mapping import (
-    COUNT,
-    FieldMapping,
-    command_line,
-    field_option,
-    option_token,
-    require_effect,
-)
+from splitbrain.histories.field_mapping import COUNT, Ambiguity, FieldMapping, Options, require_effect
 from splitbrain.histories.history import History
 from splitbrain.histories.jepsen_store import file_of, store_of
 from splitbrain.histories.line_numbers import MAX_REREAD_BYTES, LineNumbers
@@ -70,6 +60,7 @@ from .checker_choice import (
     checkers_of_run,
     checkers_of_workload,
     maelstrom_workload,
+    model_named,
     run_of,
     with_counts,
     with_initial_values,
@@ -78,19 +69,12 @@ from .checker_choice import (
 from .culprit_lines import with_culprit_lines
 from .missing_times import load_for_level
 from .options import CheckOptions as CheckOptions
-from .rereading import queue_names, reread_for, with_queue_names, workload_names
-from .unchecked_responses import with_ignored_responses
+from .rereading import queue_names, reread_for, workload_names
+from .unchecked_responses import has_informative_updates, response_ambiguities
 lazy from ...storage.run_directory import read_record
 lazy from ..guarded_checker import error_verdict
-lazy from .ambiguous_input import Alternative, Comparison, InterpretationGrade, compare_interpretations
-lazy from .assumptions import (
-    assumption_about_deletes,
-    assumption_about_keyed_queues,
-    assumption_about_priorities,
-    assumption_about_versions,
-    doubtful_assumption,
-)
-lazy from .guessed_client import client_alternatives, confirms_guess
+lazy from .ambiguous_input import Interpretation, compare_interpretations
+lazy from .assumptions import assumptions_behind, client_ambiguity
 lazy from .jepsen_stores import checkers_of_store
 lazy from .truncated_files import certain_verdicts, confirmed_results
 
@@ -126,14 +110,8 @@ def check_history(
     budget = clock.left() if len(history) >= RECORDS_PER_CHECK else budget
     if history.reading is not None and not options.is_shared:  # Shared options may be meant for another file.
         require_effect(history.reading.unused, options.read_options, history.reading)
-    if history.reading and not (
-        _may_be_ambiguous(history.reading)
-        or history.source.last_line
-        or options.own_model
-        or queue_names(options, history)
-        or doubtful_client_fields(history)
-    ):
-        history = history.with_source(file=None)  # Nothing is ambiguous, so the file's bytes need not be kept.
+    if history.reading and not _may_be_reread(history, history.reading, options):
+        history = history.with_source(file=None)  # The file's bytes need not be kept.
     check = _Check(replace(options, store=store_of(file, history.reading)), budget, name or source, run_of(file))
     lines = LineNumbers(history, file, options.format, options.read_options, content)
     try:
@@ -149,9 +127,18 @@ def unknown_result(history: History, options: CheckOptions, budget: Budget, name
     return _Check(options, budget, name).unknown_result(history, None, reason)
 
 
-def _may_be_ambiguous(mapping: FieldMapping) -> bool:
+def _may_be_reread(history: History, mapping: FieldMapping, options: CheckOptions) -> bool:
     may_have_status_codes = not {*COUNTER_UPDATES, "acquire"}.isdisjoint(mapping.names.values())
-    return bool(mapping.questions or mapping.answers) or may_have_status_codes
+    return bool(
+        mapping.questions
+        or mapping.answers
+        or may_have_status_codes
+        or history.source.last_line
+        or options.own_model
+        or queue_names(options, history)
+        or doubtful_client_fields(history)
+        or has_informative_updates(history, mapping)
+    )
 
 
 def _load(file: str, options: CheckOptions) -> tuple[History, bytes | None]:
@@ -186,100 +173,88 @@ class _Check(Struct, frozen=True):
             yield replace(self.unknown_result(source, source.reading, ""), stage=stage, record=self._record())
 
     def _results(self, source: History) -> Iterator[CheckResult]:
-        """Yield the result of each stage, or one unknown result if an ambiguity or assumption decides the verdict."""
+        """Yield the result of each stage, or one unknown result if an ambiguity decides the verdict."""
         history = reread_for(self.options, source)
-
-        @cache  # The comparison of interpretations needs this verdict too.
-        def start() -> tuple[CheckResult, Iterator[CheckResult]]:
-            stages = self._stages(history)
-            return next(stages), stages
-
+        if history.source.unresolved:
+            yield self.unknown_result(history, history.reading, history.source.unresolved)
+            return
+        clock = Deadline(self.budget)
+        questions = history.reading.questions if history.reading else ()
+        stages = self._stages(history)
         try:
-            comparison = self._compare_interpretations(history, lambda: start()[0])
+            first = next(stages)
+        except HistoryError:  # The defaults do not work, but other choices may.
+            result, _ = self._compare(history, Interpretation({}, questions, grade=""), clock)
+            if result is None:
+                raise
+            yield result
+            return
+
+        if first.grade == "unknown" and (with_client := _with_guessed_client(history)):
+            yield from self._results(with_client)
+            return
+        agreement = ""
+        has_timed_out = first.grade == "unknown" and clock.spent()
+        if not has_timed_out and (ambiguities := (*questions, *self._assumptions(first))):
+            result, agreement = self._compare(history, _interpretation({}, ambiguities, first), clock)
+            if result is not None:
+                yield result
+                return
+        for result in chain([first], stages):
+            yield replace(result, agreement=agreement if questions and result.has_model else "")
+
+    def _assumptions(self, result: CheckResult) -> Iterator[Ambiguity]:
+        """Yield the ambiguities that the reader could not see. A run's own history has none."""
+        if self.run_dir is None:
+            yield from response_ambiguities(result.history, result.choice, result.grade, self.options.names)
+            if result.grade != "valid":
+                yield from assumptions_behind(result, self.options)
+
+    def _compare(self, history: History, default: Interpretation, clock: Deadline) -> tuple[CheckResult | None, str]:
+        """Return an unknown result if the interpretations disagree, and otherwise None and a note."""
+        try:
+            comparison = compare_interpretations(default, partial(self._interpret, history, clock), clock)
         except OutOfTimeError:
             choose = Advice("the options shown under `Read as`", "fields= and answers=")
             advice = f"increase {TIME_OPTION}, or choose one with {choose}"
             reason = f"timed out before every interpretation of the file was checked: {advice}"
-            yield self.unknown_result(history, history.reading, reason)
-            return
-        if comparison is not None and comparison.alternatives:
-            result = self.unknown_result(history, history.reading, comparison.sentence)
-            as_initial = self._offer_initial_value(source, comparison.unwritten_number)
-            yield replace(result, alternatives=(*comparison.alternatives, *as_initial))
-            return
+            return self.unknown_result(history, history.reading, reason), ""
+        if not comparison.alternatives:
+            return None, comparison.sentence
+        result = self.unknown_result(history, history.reading, comparison.sentence)
+        return replace(result, alternatives=comparison.alternatives), ""
 
-        first_result, stages = start()
-        if question := self._ask_about_status_codes(history, first_result):
-            yield question
-            return
+    def _interpret(self, default: History, clock: Deadline, choices: Options) -> Interpretation:
+        """Check the file as if the user had passed these options too. Raises OutOfTimeError."""
+        read_options = {key: value for key, value in choices.items() if key[0] != "check"}
+        try:
+            check = replace(self, options=self._options_with(choices, default))
+            with time_limit(clock.left().seconds):
+                history = default.reread(read_options) if read_options and default.reread else default
+                history = history if check.options.chosen is self.options.chosen else reread_for(check.options, history)
+            questions = history.reading.questions if history.reading else ()
+            if self._is_misread(history, default):
+                return Interpretation(choices, questions, grade="")
+            result = next(replace(check, budget=clock.left())._stages(history))
+        except HistoryError, UsageError:  # The file, or the user's model or level, does not allow these options.
+            return Interpretation(choices, (), grade="")
+        if result.grade == "unknown" and clock.spent():
+            raise OutOfTimeError
+        return _interpretation(choices, (*questions, *check._assumptions(result)), result)
 
-        if results := self._with_possible_clients(history, first_result):
-            yield from results
-            return
-
-        ambiguous_result, notes = self._check_assumption(history, first_result)
-        if ambiguous_result is not None:
-            yield ambiguous_result
-            return
-
-        for result in chain([first_result], stages):
-            choice = replace(result.choice, notes=(*result.choice.notes, *notes))
-            yield replace(result, choice=choice, agreement=comparison.sentence if comparison else "")
-
-    def _compare_interpretations(self, history: History, check_default: Callable[[], CheckResult]) -> Comparison | None:
-        """Check each interpretation that the file allows. Return None if there is only one."""
-        if history.reading is None or not history.reading.questions:
-            return None
-
-        def decide(interpretation: History, budget: Budget) -> InterpretationGrade:
-            if self._is_misread(interpretation, history):
-                return InterpretationGrade("unknown", has_model=False, interrupted=False)
-            is_default = interpretation is history
-            result = check_default() if is_default else next(replace(self, budget=budget)._stages(interpretation))
-            # Only `_unknown` sets the model to None. Checkers that need no model omit the key.
-            has_model = result.verdicts[0].details.get("model", "") is not None
-            return InterpretationGrade(result.grade, has_model, result.stage.interrupted, result.has_only_writes)
-
-        return compare_interpretations(history, decide, self.budget)
-
-    def _offer_initial_value(self, history: History, number: str) -> Iterator[Alternative]:
-        """Yield the choice that keys start with this number, if that makes the history valid."""
-        if not number or self.options.initial is not None or history.initial is not None:
-            return
-        other_check = replace(self, options=replace(self.options, initial=number))
-        with suppress(HistoryError, UsageError):  # The model may not allow this initial value.
-            if next(other_check.results(history)).grade == "valid":
-                yield Alternative("the initial value", "valid", str(Advice(f"--initial {number}", f"initial={number}")))
-
-    def _ask_about_status_codes(self, history: History, result: CheckResult) -> CheckResult | None:
-        """If a file's verdict depends on responses that may be status codes, show the verdict for each meaning."""
-        codes: Any = result.verdicts[0].details.get(STATUS_CODES)
-        mapping, reread = history.reading, history.reread
-        if not codes or mapping is None or reread is None:
-            return None
-        names = [f for f, kind in mapping.names.items() if kind in codes]
-        tokens = [f"{option_token(f)}:{token}" for f in names for token in codes[mapping.names[f]]]
-        alternatives = []
-        for label, meaning in (("results", "value"), ("status codes", "ok")):
-            choice = {("answers", token): meaning for token in tokens}
-            grade = next(self._stages(reread(choice))).grade
-            alternatives.append(Alternative(label, grade, command_line(choice)))
-        reason = f"It depends on what the responses to {' and '.join(names)} are:"
-        return replace(self.unknown_result(history, mapping, reason), alternatives=tuple(alternatives))
-
-    def _with_possible_clients(self, history: History, result: CheckResult) -> Iterable[CheckResult] | None:
-        """If the verdict is unknown only because the client field was guessed, confirm that guess or ask about it."""
-        fields = doubtful_client_fields(history) if result.grade == "unknown" else ()
-        reread = history.reread
-        if not fields or reread is None:
-            return None
-        alternatives = client_alternatives(fields, lambda option: next(self.results(reread(option))))
-        if not alternatives:
-            return None
-        if confirms_guess(fields[0], alternatives):
-            return self.results(reread(field_option("client", fields[0])))
-        reason = f"Most operations have a `{fields[0]}` of their own. It depends on which field is the client:"
-        return [replace(self.unknown_result(history, history.reading, reason), alternatives=tuple(alternatives))]
+    def _options_with(self, choices: Options, history: History) -> CheckOptions:
+        """Apply the choices that concern the check. Raises UsageError if the initial values are known."""
+        options = self.options
+        names = {f: kind for (flag, f), kind in choices.items() if flag == "f"}
+        if model := choices.get(("check", "model")):
+            options = replace(options, chosen=model_named(model))
+        if workload := choices.get(("check", "workload")):
+            options = replace(options, store=replace(options.store, workload=workload.replace("_", "-")))
+        if initial_json := choices.get(("check", "initial")):
+            if options.initial is not None or history.initial is not None:
+                raise UsageError("the initial values are known")
+            options = replace(options, initial=initial_json)
+        return replace(options, names={**options.names, **names})
 
     def _is_misread(self, interpretation: History, default: History) -> bool:
         """Return whether an interpretation uses other fields than the default, and does not fit the user's model."""
@@ -292,41 +267,6 @@ class _Check(Struct, frozen=True):
         ):
             return False
         return not fits(model, self._normalized(interpretation, has_workload=False))
-
-    def _check_assumption(self, history: History, result: CheckResult) -> tuple[CheckResult | None, tuple[str, ...]]:
-        """Check an invalid history again without a doubtful assumption, such as that keys start empty.
-
-        Return (a result that shows both verdicts, ()) if the user must decide, and otherwise (None, notes).
-        """
-        verdict = result.verdicts[0]
-        if verdict.validity is not Validity.INVALID or self.run_dir is not None:
-            return None, ()
-        if result.choice.ignores_initial_values:
-            reason = f"{verdict.checker} assumes empty keys, but the file has initial values: choose another model"
-            return self.unknown_result(result.history, result.field_mapping, f"{reason} ({verdict.reason})"), ()
-        options = self.options
-        assumption = assumption_about_deletes(result.choice, result.history, options.store)
-        if assumption is None and options.initial is None:
-            assumption = assumption_about_versions(result.choice, result.history, options.store)
-            assumption = assumption or assumption_about_priorities(result.choice, history, options.store)
-            assumption = assumption or assumption_about_keyed_queues(result.choice, result.history, options.store)
-            assumption = assumption or doubtful_assumption(result.choice, verdict, options.store)
-        if assumption is None:
-            return None, ()
-        chosen = assumption.model or options.chosen
-        other_check = replace(
-            self, options=replace(options, initial=assumption.initial, store=assumption.store, chosen=chosen)
-        )
-        try:
-            other = next(other_check._stages(with_queue_names(other_check.options, history)))
-        except HistoryError:  # The operations do not allow the other choice.
-            return None, ()
-        if other.grade not in assumption.asks_if:
-            return None, assumption.notes(other.grade, other.sentence)
-        ambiguous_result = self.unknown_result(
-            result.history, result.field_mapping, f"It depends on {assumption.subject}:"
-        )
-        return replace(ambiguous_result, alternatives=assumption.alternatives(other.grade)), ()
 
     def _stages(self, original: History) -> Iterator[CheckResult]:
         """Check one interpretation: normalize its operation names, choose the checkers, and run them."""
@@ -359,7 +299,6 @@ class _Check(Struct, frozen=True):
         # `COUNT` marks the operations whose responses are counts, such as the number of deleted keys.
         if mapping is not None and choice.model is not None and options.own_model is None:
             choice = with_counts(choice, history, mapping.with_meaning(COUNT), options.level, options.engine)
-            mapping = with_ignored_responses(mapping, history, choice)
         if options.level is None or choice.model is not None:
             choice = at_level(choice, options.level)
         choice = replace(choice, notes=(*choice.notes, *notes))
@@ -367,6 +306,11 @@ class _Check(Struct, frozen=True):
         # Run them. The first stage has the verdict, and later ones add a counterexample and weaker guarantees.
         is_unfinished = self.run_dir is not None and record is None
         for stage in self._verdicts(choice, history.source.truncation):
+            verdict = stage.verdicts[0]
+            if choice.ignores_initial_values and verdict.validity is Validity.INVALID and self.run_dir is None:
+                reason = f"{verdict.checker} assumes empty keys, but the file has initial values: choose another model"
+                yield self.unknown_result(history, mapping, f"{reason} ({verdict.reason})")
+                return
             result = CheckResult(self.name, history, choice, stage, self.budget, record, mapping, is_unfinished)
             yield self._defer_to_recorded_verdict(result)
 
@@ -430,6 +374,24 @@ class _Check(Struct, frozen=True):
         """Return `unknown`. A run's recorded violations still count, unless the user named a model or level."""
         choice = CheckerChoice(history, (), is_inferred=self.options.chosen is None and self.options.level is None)
         return CheckResult(self.name, history, choice, _unknown(reason), self.budget, field_mapping=mapping)
+
+
+def _interpretation(choices: Options, ambiguities: tuple[Ambiguity, ...], result: CheckResult) -> Interpretation:
+    if result.stage.interrupted:
+        raise KeyboardInterrupt
+    unused = result.history.reading.unused if result.history.reading else ()
+    return Interpretation(
+        choices, ambiguities, result.grade if result.has_model else "", unused, result.has_only_writes
+    )
+
+
+def _with_guessed_client(history: History) -> History | None:
+    """Read a doubtful client field as if the user had named it, and make that choice an ambiguity."""
+    if history.reread is None or not (ambiguity := client_ambiguity(history)):
+        return None
+    history = history.reread(ambiguity.default)
+    assert history.reading is not None
+    return history.with_source(reading=replace(history.reading, questions=(ambiguity, *history.reading.questions)))
 
 
 def _without_excluded(history: History) -> History:

@@ -23,7 +23,7 @@ lazy from splitbrain.reports.model.record import Grade, RunRecord
 from ..grades import UNFINISHED, grade_of, is_cut_short
 from ..stages import Verdicts
 from .checker_choice import CheckerChoice
-from .unchecked_responses import NOTHING_CHECKED, accepts_anything, caveats_of, has_only_writes
+from .unchecked_responses import NOTHING_CHECKED, accepts_anything, has_only_writes
 lazy from .ambiguous_input import Alternative
 
 CUT_SHORT_NOTE: Final = f"the time limit cut the explanation short, but the verdict holds: increase {TIME_OPTION}"
@@ -71,10 +71,15 @@ class CheckResult(Struct, frozen=True, dict=True):
         return grade, sentence
 
     def _caveats(self) -> list[str]:
-        caveats = caveats_in(self.verdicts) + caveats_of(self.history, self.choice, self.field_mapping)
+        caveats = caveats_in(self.verdicts)
         if (line := self.history.source.last_line) and line.is_ignored:
             caveats.append(f"{line.location} is truncated and was not checked")
         return caveats
+
+    @property
+    def has_model(self) -> bool:
+        """Whether a model or a checker was found for the history."""
+        return self.verdicts[0].details.get("model", "") is not None  # Checkers that need no model omit the key.
 
     @cached_property
     def has_only_writes(self) -> bool:

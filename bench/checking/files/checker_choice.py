@@ -19,7 +19,7 @@ from splitbrain.checkers.consistency import levels as consistency_levels
 from splitbrain.checkers.linearizability import linearizable
 from splitbrain.checkers.models import Model, NoModelError
 from splitbrain.checkers.models.catalogue import ALIASES, NAMES, by_name, named
-from splitbrain.checkers.models.operation_names import functions, renamed
+from splitbrain.checkers.models.operation_names import functions, listed_outputs, renamed
 from splitbrain.checkers.responses import normalize_responses
 from splitbrain.checkers.signatures import signatures_of
 from splitbrain.checkers.transactions.levels import UnknownLevelError
@@ -34,6 +34,7 @@ lazy from splitbrain.checkers.initial_values import checker_with_initial_values
 lazy from splitbrain.checkers.models.counts import adapted_to_counts
 lazy from splitbrain.checkers.models.initial_values import model_with_initial_values
 lazy from splitbrain.checkers.models.lock_names import HOLDER_RELEASES, unknown_holders_reason
+lazy from splitbrain.checkers.models.lock_rejections import adapted_to_rejections
 lazy from splitbrain.checkers.models.model_inference import recorded, starts_empty
 lazy from splitbrain.histories.formats.jepsen.kafka_steps import are_kafka_steps
 
@@ -86,9 +87,12 @@ def checkers_for(
         if "get" in functions(history) and {"get", "read"} & set(signatures_of(chosen, history) or ()) == {"read"}:
             history = renamed(history, {"get": "read"})
         return CheckerChoice(history, (chosen,), is_inferred=is_inferred)
+    adapt = chosen.adapt
     if "release" in chosen.functions and not chosen.is_own:
         _require_holders(chosen, history)
-    adapted = chosen.adapt(chosen, _with_normal_responses(history, chosen))
+        if any(output is False for f in ("acquire", "release") for output in listed_outputs(history, f)):
+            adapt = adapted_to_rejections
+    adapted = adapt(chosen, _with_normal_responses(history, chosen))
     return CheckerChoice(adapted.history, (linearizable(adapted.model, engine),), chosen, adapted.notes, is_inferred)
 
 

@@ -1,17 +1,18 @@
 """Reports a violation in a file that is or may be truncated only if the lost records cannot explain it.
 
-The last line may have lost its end, as in a read of 10 instead of 1037. So a failure is confirmed without that line.
+The last line may have lost its end, as in a read of 10 instead of 1037. So a violation counts only if it remains
+without that line, or with each completion of it.
 
 Whole records may be lost too. If one is a write, a correct read of its value looks like a violation. A level that
 respects real time holds for every prefix of a history, so a violation counts if it is in the prefix before any lost
 operation can have begun.
 """
 
-import re
 from array import array
 from bisect import bisect_left
 from collections.abc import Callable, Iterator
-from itertools import chain
+from functools import partial
+from itertools import chain, islice
 from typing import Final
 
 from msgspec.structs import asdict, replace
@@ -23,15 +24,23 @@ from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.errors import HistoryError
 from splitbrain.histories.column_functions import scatter
 from splitbrain.histories.columns import NEVER, NO_TIME, OUTCOMES
+from splitbrain.histories.formats.parsers.tables import NULL_SPELLINGS
+from splitbrain.histories.formats.vocabulary import COUNTER_OPS, words
 from splitbrain.histories.history import History
+from splitbrain.histories.operation import Value
 from splitbrain.histories.source import Truncation, is_part
-from splitbrain.histories.truncation import WITHOUT_LAST_LINE
+from splitbrain.histories.truncation import WITH_ENDING, WITHOUT_LAST_LINE
 
 from ..stages import Verdicts
 from .check_result import CheckResult
 from .checker_choice import CheckerChoice
 
 _IF_COMPLETE: Final = "if the file is complete, end it with a line break"
+_MAX_COMPLETIONS: Final = 30
+_COPYING: Final = words("register cas-register kv queue unordered-queue stack priority-queue")
+"""The models whose operations, except for `append`, return only values that were written."""
+_UNUSED_ENDING: Final = "9"
+"""Stands for each completion that gives a word which the file lacks, such as another key or a later time."""
 
 
 def confirmed_results(
@@ -42,10 +51,13 @@ def confirmed_results(
     first = next(results) if grade == "invalid" else None
     if first is not None:
         results = chain([first], results)
-    if grade != "valid" and not (first and _ends_with_whole_read(first.choice)):
+    if grade != "valid":
         other_grade, other_results = _started(lambda: check(_without_last_line(history)))
+        is_only_cause = first is not None and other_grade in ("valid", "vacuous")
         if other_grade == "invalid":
             results = other_results
+        elif first and is_only_cause and _has_no_valid_completion(history, first.choice, check):
+            pass
         elif grade == "invalid" or other_grade not in (grade, "error"):
             assert history.source.last_line is not None
             subject = f"{history.source.last_line.location} has no line break and may be truncated"
@@ -69,19 +81,74 @@ def _raising(error: HistoryError) -> Iterator[CheckResult]:
     raise error
 
 
-def _ends_with_whole_read(choice: CheckerChoice) -> bool:
-    """Whether a Jepsen log ends with a register's read of a number, such as 2, and no longer one begins with it.
+def _has_no_valid_completion(
+    history: History, choice: CheckerChoice, check: Callable[[History], Iterator[CheckResult]]
+) -> bool:
+    """Whether the history is invalid however its last word continues: `read,5` with 57, if that was written."""
+    file, line = history.source.file, history.source.last_line
+    if file is None or history.columns is not file.loaded.columns or line is None or not line.last_word:
+        return False
+    possible = _possible_words(history, choice)
+    if possible is None or _may_lack_a_write(choice, _without_last_line(history)):
+        return False
+    longer = (word for word in possible if word.startswith(line.last_word) and word != line.last_word)
+    endings = {word.removeprefix(line.last_word) for word in islice(longer, 100 * _MAX_COMPLETIONS)}
+    if len(endings) > _MAX_COMPLETIONS:
+        return False
+    unused = _UNUSED_ENDING * (1 + max(map(len, endings), default=0))
+    grades = (_started(partial(_completed, history, ending, check))[0] for ending in (unused, *sorted(endings)))
+    return all(grade == "invalid" for grade in grades)
 
-    The log has the invocation of every write, so a read of 25 would be a violation too.
-    """
-    history, model = choice.history, choice.model
-    lines = history.columns.lines if history.reading and history.reading.format == "jepsen-log" else None
-    if not lines or model is None or model.is_own or model.name not in ("register", "cas-register"):
+
+def _completed(
+    history: History, ending: str, check: Callable[[History], Iterator[CheckResult]]
+) -> Iterator[CheckResult]:
+    assert history.reread is not None
+    return check(history.reread({WITH_ENDING: ending}))
+
+
+def _possible_words(history: History, choice: CheckerChoice) -> Iterator[str] | None:
+    """Return the words that a correct last field can be, or None if the model computes too many values."""
+    model, mapping = choice.model, history.reading
+    if model is None or model.is_own or mapping is None:
+        return None
+    name, _, initial = model.name.partition(" ")[0].partition(":")
+    values = [*_atoms((*history.columns.values, choice.history.initial)), initial.strip('"')]
+    if name == "counter":
+        amounts = (op.input or 1 for op in choice.history if op.f in COUNTER_OPS | {"add"})
+        largest = sum(abs(amount) for amount in (*amounts, model.initial) if type(amount) is int)
+        if largest > 100_000 or float in map(type, listed_inputs(choice.history, COUNTER_OPS | {"add"})):
+            return None
+        values += range(-largest, largest + 1)
+    elif name not in _COPYING or "append" in choice.history.columns.functions:
+        return None
+    tokens = (token for meanings in (*mapping.answers.values(), *mapping.outcomes.values()) for token in meanings)
+    return chain(map(str, values), NULL_SPELLINGS, ("true", "false"), tokens)
+
+
+def _atoms(value: Value) -> Iterator[Value]:
+    if isinstance(value, tuple):
+        yield from chain.from_iterable(map(_atoms, value))
+    else:
+        yield value
+
+
+def _may_lack_a_write(choice: CheckerChoice, shorter: History) -> bool:
+    """Whether the last line may have read a write whose record is lost, as an earlier read has preceded its write."""
+    if shorter.source.truncation is None or _lacks_no_write(choice):
         return False
-    (last,) = history.at([lines[1].index(max(lines[1]))])
-    if history.initial is not None or last.f != "read" or type(last.output) is not int:
-        return False
-    return not re.search(rf"(?<![\w.]){last.output}[\w.]", repr(listed_inputs(history, {"write", "cas"})))
+    first_reads: dict[tuple[Value, Value], int] = {}
+    for operation in shorter:
+        if operation.output is not None and operation.completed is not None:
+            read = operation.key, operation.output
+            first_reads[read] = min(operation.completed, first_reads.get(read, operation.completed))
+    for write in shorter:
+        ends = (first_reads.get((write.key, value)) for value in _atoms(write.input) if value is not None)
+        if any(
+            end is not None and (write.completed is None or write.invoked <= end <= write.completed) for end in ends
+        ):
+            return True
+    return False
 
 
 def _without_last_line(history: History) -> History:

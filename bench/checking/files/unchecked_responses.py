@@ -1,33 +1,42 @@
-"""Finds what a pass of `splitbrain check` did not verify, because the model ignores some responses.
+"""Finds the responses that a bundled model ignores, although they say more than that an update succeeded.
 
-For example, a file records `SET x 2 → 1`. The register model ignores the response of a write. If that 1 is the previous
-value, a wrong one would go unnoticed, so the pass gets a caveat (`caveats_of`). If the file has nothing but such
-writes, no response was checked at all (`has_only_writes`).
+For example, a file records `SET x 2 → 7`. The register model ignores the response of a write. If that 7 is the previous
+value, a wrong one would go unnoticed, so its meaning is an ambiguity. If the file has nothing but writes, no response
+was checked at all (`has_only_writes`).
 
-A `FieldMapping` records how a third-party file was read:
-- `names` maps each operation name in the file (`f`) to the model's (`kind`): `{"SET": "write"}`.
-- `answers` and `outcomes` hold the meanings of responses and of statuses: `{"SET": {"NOT_STORED": "fail"}}`.
-- `doubted` lists the operation names that could stand for several kinds.
+In a file's `FieldMapping`, `names` maps each recorded operation name (`f`) to the model's (`kind`), and `answers` holds
+the meanings of responses that the user has declared or the reader has inferred.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
-from msgspec.structs import replace
-
 from splitbrain.checkers.checker import model_in
-from splitbrain.checkers.models.operation_names import listed_inputs, listed_outputs
-from splitbrain.histories.field_mapping import ALL, COUNT, ECHO, FieldMapping
-from splitbrain.histories.history import History
-from splitbrain.support.advice import spelled
-lazy from splitbrain.checkers.models import user_models
-lazy from splitbrain.histories.formats.vocabulary import (
-    CONDITIONAL,
-    LOCK_HELD_TOKENS,
-    MUTATING_OPS,
-    known_meaning,
-    normalize_name,
+from splitbrain.checkers.models.operation_names import functions, listed_inputs, listed_outputs
+from splitbrain.histories.column_functions import (
+    GREATER,
+    LESS,
+    compare_columns,
+    distinct,
+    distinct_values,
+    filter_rows,
+    rows_with,
+    take_rows,
 )
+from splitbrain.histories.field_mapping import (
+    ALL,
+    COUNT,
+    Ambiguity,
+    FieldMapping,
+    Options,
+    UnsupportedChoice,
+    option_token,
+)
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Value
+from splitbrain.support.advice import advice_with
+lazy from splitbrain.checkers.models import user_models
+lazy from splitbrain.histories.formats.vocabulary import is_blank, known_meaning
 
 from .checker_choice import CheckerChoice
 
@@ -45,32 +54,80 @@ _ALWAYS_POSSIBLE: Final = frozenset(
 """Operations that are legal in any state, unless they return a value."""
 # Models in which a write is not always legal, so that writes alone can show a violation.
 _MAY_REFUSE: Final = ("versioned", "versioned-register", "multi-register")
-_NO_LOCK: Final = frozenset(("false", "no", "null", "nil", "0"))
-"""Responses, besides `busy`, to a client that fails to acquire a lock or does not hold it."""
+_EVENT_FORMATS: Final = ("events", "elle", "jepsen", "jepsen-log")
+_OTHER_RESULTS: Final = UnsupportedChoice(
+    "other results",
+    advice_with("no bundled model checks them: record null instead, or pass {}", "model", "module:NAME"),
+    only_adds=True,
+)
 
 
-def with_ignored_responses(mapping: FieldMapping, history: History, choice: CheckerChoice) -> FieldMapping:
-    """Add a mapping such as `write:<all>=ok` for each operation whose responses the model ignores."""
-    meanings = dict(mapping.answers)
-    for f, kind in mapping.names.items():
-        if kind in _ignored_functions(choice) and _has_responses(history, kind):
-            meanings[f] = {ALL: "ok", **meanings.get(f, {})}
-    return replace(mapping, answers=meanings)
+def has_informative_updates(history: History, mapping: FieldMapping) -> bool:
+    """Return whether `response_ambiguities` may find something in the file, whichever model is chosen."""
+    ignored = {kind for kinds in _IGNORED.values() for kind in kinds}
+    return any(_has_responses(history, f) for f, kind in mapping.names.items() if kind in ignored)
 
 
-def caveats_of(history: History, choice: CheckerChoice, mapping: FieldMapping | None) -> list[str]:
-    """Return the caveats of a pass in which a bundled model ignored responses that may reveal the state."""
-    if mapping is None or not _model_name(choice):
+def response_ambiguities(
+    history: History, choice: CheckerChoice, grade: str, user_names: Mapping[str, str]
+) -> Iterator[Ambiguity]:
+    """Yield an ambiguity for each update with unchecked responses. A `Recorder` examines its own."""
+    mapping = history.reading or FieldMapping()
+    # In an event log, a completion repeats the arguments. Different ones may be those that the system applied.
+    repeats_arguments = mapping.format in _EVENT_FORMATS or bool(mapping.invocations and "value" in mapping.fields)
+    if history.source.is_literal or not (grade == "valid" or (grade == "invalid" and repeats_arguments)):
+        return
+    for kind in sorted(functions(history).intersection(_ignored_functions(choice))):
+        names = [f for f, ours in {**mapping.names, **user_names}.items() if ours == kind] or [kind]
+        undeclared = [f for f in names if not _is_settled(f, mapping, user_names)]
+        responses = _unchecked_responses(history, kind, mapping, names) if undeclared else []
+        if not responses:
+            continue
+        choices: dict[str, Options] = {}
+        wildcards = [("answers", f"{option_token(f)}:{ALL}") for f in undeclared]
+        if history.reread is not None:
+            choices["only success"] = dict.fromkeys(wildcards, "ok")
+        written = listed_inputs(history, {"write", "put"} if kind == "delete" else {kind})
+        may_be_values = not {*map(type, responses)}.isdisjoint(map(type, written))
+        if may_be_values and repeats_arguments and kind != "delete" and choices:
+            choices["the values that were written"] = dict.fromkeys(wildcards, "input")
+        elif grade == "invalid":
+            continue
+        if may_be_values and kind in ("write", "put", "delete") and grade == "valid":
+            choices["previous values"] = {("f", f): "exchange" for f in undeclared}
+        example = option_token(responses[0])[:40]
+        yield Ambiguity(f"what responses such as `{undeclared[0]} → {example}` are", choices, _OTHER_RESULTS)
+
+
+def _is_settled(f: str, mapping: FieldMapping, user_names: Mapping[str, str]) -> bool:
+    """Return whether all responses to `f` have a meaning, or the reader has asked whether they are previous values."""
+    offers_exchange = any({("f", f): "exchange"} in each.choices.values() for each in mapping.questions)
+    has_answered = f in mapping.doubted and f in user_names
+    return ALL in mapping.answers.get(f, ()) or offers_exchange or has_answered
+
+
+def _unchecked_responses(history: History, kind: str, mapping: FieldMapping, names: Sequence[str]) -> list[Value]:
+    """Return the distinct responses that are neither echoes, nor acknowledgements, nor tokens with a meaning."""
+    columns = history.columns
+    if not _has_responses(history, kind):
         return []
-    caveats = []
-    if refusals := sorted({*_refusals(mapping)}):
-        caveats.append(f"these rejections were not checked: {', '.join(refusals)}")
-    if writes := [f for f in mapping.names if _may_return_old_values(f, history, choice, mapping)]:
-        option = spelled("f", dict.fromkeys(writes, "exchange"))
-        caveats.append(
-            f"the results of {' and '.join(writes)} were not checked: if they are previous values, pass {option}"
-        )
-    return caveats
+    updates = rows_with(columns.f, {cell for cell in distinct(columns.f) if columns.values[cell] == kind})
+    rows = filter_rows(updates, columns.outcome, {0})
+    cells = take_rows(columns.output, rows)
+    differing = filter_rows(rows, compare_columns(columns.input, columns.output), {LESS, GREATER})
+    responses = distinct_values(take_rows(columns.output, differing), columns.values)
+    # A constant says nothing about the state, unless it is a value that was written.
+    is_constant = len(rows) > 1 and len({*map(repr, distinct_values(cells, columns.values))}) == 1
+    if is_constant and columns.values[cells[0]] not in listed_inputs(history, {kind, "write", "put"}):
+        return []
+    tokens = {token for f in names for token in mapping.answers.get(f, ())}
+    return [each for each in responses if not _is_acknowledgement(each) and option_token(each) not in tokens]
+
+
+def _is_acknowledgement(response: Value) -> bool:
+    """The reader asks about false, 0 and 1 wherever they may be failures or counts."""
+    is_empty = is_blank(response) or response == ()
+    return is_empty or response in (0, 1) or (type(response) in (int, str) and known_meaning(response) == "ok")
 
 
 def has_only_writes(history: History, choice: CheckerChoice, mapping: FieldMapping | None) -> bool:
@@ -89,48 +146,6 @@ def accepts_anything(choice: CheckerChoice) -> bool:
     if choice.model is None or not choice.model.is_own:
         return False
     return user_models.accepts_anything(choice.model, choice.history)
-
-
-def _refusals(mapping: FieldMapping) -> Iterator[str]:
-    """Yield the rejections that reveal the state but are not checked, such as `append → NOT_STORED`.
-
-    A model allows a failed operation in any state. So it would not notice a lock that responds `busy` while it is free.
-    """
-    for f, meanings in (*mapping.outcomes.items(), *mapping.answers.items()):
-        kind = mapping.names.get(f)
-        for response, meaning in meanings.items():
-            # Consider only updates whose response means a failure or a missing key.
-            if kind not in MUTATING_OPS - {"exchange", "compare-exchange"} or meaning not in ("fail", "null", "absent"):
-                continue
-
-            # Unlike a generic error, these rejections say whether the lock is held, or whether the key exists.
-            name = normalize_name(response)[0]
-            is_lock_rejection = (
-                kind in ("acquire", "release") and meaning == "fail" and name in LOCK_HELD_TOKENS | _NO_LOCK
-            )
-            is_key_rejection = name in ("notstored", "exists") or known_meaning(response.strip('"')) == "absent"
-            # A conditional write or a delete that reports a missing key has a result, which the model does check.
-            is_checked = meaning != "fail" and (kind in CONDITIONAL | {"delete"} or f in mapping.doubted)
-            if is_lock_rejection or (is_key_rejection and not is_checked):
-                yield f"{f} → {response}"
-
-
-def _may_return_old_values(f: str, history: History, choice: CheckerChoice, mapping: FieldMapping) -> bool:
-    """Return whether a write's unchecked responses resemble written values. They may be previous values or versions."""
-    kind = mapping.names[f]
-    is_ignored = kind in ("write", "put", "delete") and kind in _ignored_functions(choice)
-    if not is_ignored or f in mapping.doubted or kind in mapping.with_meaning(COUNT):
-        return False
-    # `ECHO` stands for a response that equals the operation's input.
-    if kind == "put" and ECHO in mapping.answers.get(f, ()) and mapping.fields.get("output"):
-        return True
-    responses = listed_outputs(history, kind)
-    nonempty = [*filter(None, responses)]
-    written = listed_inputs(history, {"write", "put"}) if nonempty else []
-    # Responses of only 0 and 1 are taken as status codes, unless 1 was also written.
-    is_code = {*responses} <= {0, 1} and 1 not in written
-    # The responses resemble written values if the two have a type in common.
-    return not is_code and not {*map(type, nonempty)}.isdisjoint(map(type, written))
 
 
 def _ignored_functions(choice: CheckerChoice) -> tuple[str, ...]:

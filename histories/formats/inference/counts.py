@@ -13,7 +13,7 @@ from typing import Final
 from ...field_mapping import ALL, COUNT, Ambiguity, option_token
 from ..vocabulary import WRITE_OPS, stems, words
 from .hints import types
-from .response_index import ResponseIndex
+from .response_index import ResponseIndex, known_text_meaning
 
 _COUNT_LABELS: Final = {
     "add": "whether the element was new",
@@ -47,7 +47,10 @@ def counts_in_responses(index: ResponseIndex, f: str) -> None:
         choices = {"only success": {wildcard: "ok"}, _COUNT_LABELS[kind]: {wildcard: COUNT, deleted_key: "1"}}
         builder.ambiguities[subject] = Ambiguity(subject, choices, only_adds=True)
 
-    if meaning in ("ok", COUNT):
+    if meaning == "input":
+        builder.responses.setdefault(f, {})[ALL] = meaning
+        index.responses[f] = {response for response in index.responses[f] if known_text_meaning(response)}
+    elif meaning in ("ok", COUNT):
         builder.responses.setdefault(f, {})[ALL] = meaning
         if meaning == COUNT or stems(f)[0] in _REDIS_COMMANDS or kind in ("append", "delete"):
             index.responses[f] -= numbers  # Keep later rules from reading 0 as a failure.

@@ -8,7 +8,8 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-from ...field_mapping import Ambiguity, field_option
+from ...field_mapping import Ambiguity, UnsupportedChoice, field_option
+from ..field_names import UNRESOLVED
 from ..rows.table import Table
 from .builder import MappingBuilder
 
@@ -21,10 +22,16 @@ ORDER_OF_TIES: Final = Ambiguity(
     only_excuses=True,
 )
 
+_OF_UNRESOLVED_FILE: Final = Ambiguity(
+    "the questions that the original file left open",
+    {"as they were guessed": field_option("none", UNRESOLVED)},
+    UnsupportedChoice("other answers", "check the original file instead"),
+)
+
 _MEANINGS: Final = {
     "process": "client",
     **{column: column for column in ("f", "key", "input", "output", "outcome", "call", "return", "node")},
-    **dict.fromkeys(("index", "invoked", "completed", "error"), "none"),
+    **dict.fromkeys(("index", "invoked", "completed", "error", UNRESOLVED), "none"),
 }
 
 
@@ -35,6 +42,8 @@ def map_exported_table(builder: MappingBuilder, table: Table) -> None:
         is_excerpt = table.count_times(()) is not None  # The ties may be in the rest of the file.
         if is_excerpt or orders_ties({name: table.column(name) for name in _MEANINGS if name in table}):
             builder.ambiguities[ORDER_OF_TIES.subject] = ORDER_OF_TIES
+    if UNRESOLVED in table and ("none", UNRESOLVED) not in builder.options:
+        builder.ambiguities[_OF_UNRESOLVED_FILE.subject] = _OF_UNRESOLVED_FILE
 
     mapped = {name if flag == "none" else text.partition(":")[0] for (flag, name), text in builder.options.items()}
     options = {**field_option("rounded")}

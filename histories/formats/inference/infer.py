@@ -1,9 +1,9 @@
 """Runs the inference steps in order."""
 
-from ...field_mapping import NO_OPTIONS, FieldMapping, Options
+from ...field_mapping import NO_OPTIONS, TEXT_KEYS, FieldMapping, Options
 from ...history import History
 from ..jepsen.kafka_steps import are_kafka_steps
-from ..mapping.responses import ResponseViews
+from ..mapping.responses import ResponseViews, keys_with_two_types
 from .builder import MappingBuilder
 from .queues import ask_about_queues
 lazy from ..mapping.operations import operations_of
@@ -12,8 +12,10 @@ lazy from .fields import infer_fields
 lazy from .layout import infer_layout
 lazy from .outcomes import infer_outcomes
 lazy from .own_operations import infer_own_responses
+lazy from .rejections import ask_about_rejections
 lazy from .responses import interpret_responses
 lazy from .rounding import infer_rounding
+lazy from .spaces import ask_about_spaces
 lazy from .spellings import infer_spellings
 
 
@@ -27,7 +29,7 @@ def infer(records: Table | History, options: Options = NO_OPTIONS) -> FieldMappi
         infer_responses(builder, records)
         return builder.build()
     builder = MappingBuilder(options, FieldMapping(records=len(records.lines)))
-    for step in (infer_layout, infer_fields, infer_spellings, infer_rounding, infer_outcomes):
+    for step in (infer_layout, infer_fields, ask_about_spaces, infer_spellings, infer_rounding, infer_outcomes):
         step(builder, records)
     # Other recorders write EDN too. Jepsen's conventions apply only if invocations have its type, `:invoke`.
     builder.is_jepsen = records.format == "jepsen" and builder.invocations == ("invoke",)
@@ -37,6 +39,7 @@ def infer(records: Table | History, options: Options = NO_OPTIONS) -> FieldMappi
 
 def infer_responses(builder: MappingBuilder, history: History) -> None:
     """Decide the meanings of a history's responses. Raises `HistoryError` if the written values are missing."""
+    _ask_about_key_types(builder, history)
     if builder.is_for_own_model:
         infer_own_responses(builder, history)
         return
@@ -50,6 +53,19 @@ def infer_responses(builder: MappingBuilder, history: History) -> None:
     responses = ResponseViews(history, builder.build())
     names_only_fields = all(flag in ("fields", "none") for flag, _ in builder.options)
     # Fast path: no response can be a token.
-    if (names_only_fields and responses.are_all_written()) or (not builder.options and responses.are_all_tags()):
+    if not (names_only_fields and responses.are_all_written()) and (builder.options or not responses.are_all_tags()):
+        interpret_responses(builder, history)
+    if builder.outcomes or builder.responses:
+        ask_about_rejections(builder)
+
+
+def _ask_about_key_types(builder: MappingBuilder, history: History) -> None:
+    """The keys `"1"` and 1 may be the same."""
+    if not (numbers := keys_with_two_types(history)):
         return
-    interpret_responses(builder, history)
+    declared = builder.user_meaning("", TEXT_KEYS)
+    builder.spellings[TEXT_KEYS] = declared or "decoded"
+    if not declared:
+        key, option = min(numbers.values()), ("answers", TEXT_KEYS)
+        choices: dict[str, Options] = {"one key": {option: "decoded"}, "two keys": {option: "value"}}
+        builder.ask(f'whether "{key}" and {key} are the same key', choices)

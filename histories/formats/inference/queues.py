@@ -1,7 +1,8 @@
 """Recognizes Python's queues, whose `put` and `get` have the names of a store's operations.
 
 put a, put b, get → a, get → b      a correct queue, or a register with a stale read
-put a, get → a, get → a             a register, because a queue returns each element once
+put a, get → a, get → a             a correct register, or a queue that delivers twice
+put a, put b, get → b, get → b      a register: a queue would have to both skip and repeat an element
 """
 
 from collections import Counter
@@ -24,7 +25,7 @@ _QUEUE_METHODS: Final = words("put get putnowait getnowait")
 
 
 def ask_about_queues(builder: MappingBuilder, history: History) -> None:
-    """Offer to check `put` and `get` as a queue or a stack, unless the file shows that `get` removes nothing."""
+    """Offer to check `put` and `get` as a queue or a stack, unless the file shows that they use a register."""
     if not _has_queue_methods(builder):
         return
     is_named = _names_a_queue(builder)
@@ -32,14 +33,16 @@ def ask_about_queues(builder: MappingBuilder, history: History) -> None:
         return
     is_long = len(history) > _EXAMINED_OPERATIONS
     removed = _count_removals(history)
-    may_remove = removed is not None and (removed >= _MIN_REMOVALS or is_long)
-    if not may_remove and not is_named:
+    repeats, overwrites = removed is None, _has_overwritten_value(history)
+    if not is_named and ((repeats and overwrites) or (not repeats and not is_long and (removed or 0) < _MIN_REMOVALS)):
         return
     is_queue = "enqueue" in builder.names.values()  # because a get has raised `Empty`
     choices = {"a queue" if is_queue else "a register": {("f", f): kind for f, kind in builder.names.items()}}
     for collection, kinds in PUT_AND_GET.items():
         choices[f"a {collection}"] = {("f", f): kinds[operation(f)] for f in builder.names}
-    trusts_valid_register = is_long and not is_named  # A faulty queue does not act like a register for long.
+    trusts_valid_register = (
+        is_long and overwrites and not is_named
+    )  # A faulty queue does not act like a register for long.
     builder.ambiguities[PUT_AND_GET_SUBJECT] = Ambiguity(
         PUT_AND_GET_SUBJECT, choices, only_excuses=is_queue or trusts_valid_register
     )
@@ -62,6 +65,19 @@ def count_signs_of_a_queue(history: History) -> int:
         return any(map(source.precedes, earlier)) if source else bool(earlier) and get.output is None
 
     return sum(is_stale(op) for op in operations if operation(op.f) == "get")
+
+
+def _has_overwritten_value(history: History) -> bool:
+    """Whether one of the first gets returns a value, although none has returned the one that was put before it."""
+    unread: list[Value] = []
+    for op in _first_operations(history):
+        if operation(op.f) == "put":
+            unread.append(op.input)
+        elif op.output in unread[1:] and op.output != unread[0]:
+            return True
+        elif op.output in unread:
+            unread.remove(op.output)
+    return False
 
 
 def _first_operations(history: History) -> Sequence[Operation]:

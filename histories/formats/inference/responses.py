@@ -159,8 +159,9 @@ def _other_spelling(index: ResponseIndex, f: str) -> None:
     encoded = {text for text in unexplained if not index.is_written(text) and index.decoded(text) != text}
     if encoded:
         recurs = sum(index.values[cell] in encoded for cell in index.cells_of(f, index.columns.output)) > 1
-        # A single such response may be a bug in the system.
+        # A single such response may be a bug in the system, and so may a counter's texts among numbers.
         is_surely_encoded = recurs or index.has_counter or "b'" in str(encoded)
+        is_surely_encoded &= not (index.has_counter and int in types(index.responses[f] - {0}))
         is_surely_encoded &= not index.builder.is_jepsen  # Jepsen's checkers distinguish "5" from 5.
         if index.decide(f, ALL, ["decoded"] if is_surely_encoded else ["value", "decoded"]) == "decoded":
             index.responses[f] = {*map(index.decoded, index.responses[f])}

@@ -114,8 +114,11 @@ def write(history: History) -> bytes:
     """Serialize the history as history.edn. `read` returns an equal history, except for warnings.
 
     The key is a separate field, which Knossos and Elle do not know, so they must check one key at a time. Following
-    Jepsen, a compare-and-set that returned false is a `:fail`. Raises `HistoryError` for values that cannot be written.
+    Jepsen, a compare-and-set that returned false is a `:fail`. Raises `HistoryError` for values that cannot be written,
+    and for an unresolved history.
     """
+    if history.source.unresolved:
+        raise HistoryError(f"EDN cannot record that {history.source.unresolved}, or save it as JSON Lines")
     invoked: dict[int, Invocation] = {}
     maps = ({"index": index, **_fields(event, invoked)} for index, event in enumerate(history.events()))
     try:

@@ -1,6 +1,7 @@
 """Rewrites deletes that report whether the key existed as operations that the models can check.
 
-A delete that found nothing becomes a read of null. One that found a value becomes a `delete-if` for any tag.
+A delete that found nothing becomes a read of null, and so does an append or an increment that was rejected for a
+missing key. A delete that found a value becomes a `delete-if` for any tag.
 
 The first needs an option such as `--answers delete:0=false`. The second also needs `delete:<all>=true`. A tag is an
 object's version. `delete-if` needs the `objects` model, in which reads return (content, tag) and writes return a tag.
@@ -11,6 +12,7 @@ from msgspec.structs import replace
 from ...field_mapping import ALL, FieldMapping
 from ...history import History
 from ...operation import Operation
+from ..vocabulary import NEED_A_KEY
 
 _OBJECT_STORE_OPS = frozenset(("read", "get", "write", "put", "delete", "create", "put-if", "delete-if"))
 
@@ -18,7 +20,8 @@ _OBJECT_STORE_OPS = frozenset(("read", "get", "write", "put", "delete", "create"
 def rewrite_deletes(mapping: FieldMapping, history: History) -> History:
     """Rewrite the deletes for which some response token has the meaning `false`."""
     names, meanings = mapping.names, mapping.answers  # by recorded name: its kind, and its tokens' meanings
-    reporting_absence = {f for f, kind in names.items() if kind == "delete" and "false" in meanings.get(f, {}).values()}
+    updates = (f for f, kind in names.items() if kind in NEED_A_KEY | {"delete"})
+    reporting_absence = {f for f in updates if "false" in meanings.get(f, {}).values()}
     if not reporting_absence:
         return history
     kinds = {*names.values()}

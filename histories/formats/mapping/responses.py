@@ -6,6 +6,7 @@
     write → "timeout"    timeout=info      the outcome becomes unknown
     write 5 → 5          <input>=ok        the output is dropped (`ECHO`)
     append "c" → "ab"    <all>=previous    the output becomes "abc" (`ALL` covers responses without their own entry)
+    write 1 → 3          <all>=input       the input becomes 3
 
 The meaning `value` changes nothing. `ResponseViews` looks up responses, both for this step and for inference. Columns
 hold *cells*, which are indices into `values`. Cell 0 is null, and outcome 0 is `ok`.
@@ -26,7 +27,7 @@ from msgspec.structs import replace
 
 from ...column_functions import distinct, distinct_values, filter_rows, group_equal_rows, rows_with, scatter, take_rows
 from ...columns import NEVER, OUTCOMES, Columns
-from ...field_mapping import ALL, COUNT, ECHO, MEANINGS, FieldMapping
+from ...field_mapping import ALL, COUNT, ECHO, MEANINGS, TEXT_KEYS, FieldMapping
 from ...history import History
 from ...operation import Value, is_lock_operation
 from ...value import ATOMS, to_value
@@ -166,7 +167,9 @@ class ResponseViews:
 
 def with_meanings(mapping: FieldMapping, history: History) -> History:
     """Return the history with its inputs, outputs and outcomes rewritten according to `FieldMapping.answers`."""
-    history = _with_merged_keys(history)
+    if mapping.spellings.get(TEXT_KEYS) == "decoded":
+        numbers = keys_with_two_types(history)
+        history = history.with_columns(recoded(history.columns, "key", lambda key: numbers.get(key, key)))
     changes = {f: tokens for f, tokens in mapping.answers.items() if {*tokens.values()} - {"value"}}
     if not changes:
         return history
@@ -208,7 +211,8 @@ class _Rewriter:
         # The remaining changes are made row by row.
         echoes = token_meanings.get(ECHO) == "ok"
         returns_old_text = token_meanings.get(ALL) == "previous"
-        if not echoes and not returns_old_text:
+        returns_input = token_meanings.get(ALL) == "input"
+        if not echoes and not returns_old_text and not returns_input:
             rows = filter_rows(rows, old.output, outcomes.keys())
         for row in rows:
             cell = old.output[row]
@@ -221,6 +225,8 @@ class _Rewriter:
                 if outcome == "info" and not is_lock_operation(self.kinds[f]):
                     new.process[row] = next(self.new_processes)
                     self.clients[new.process[row]] = self.clients.get(old.process[row], old.process[row])
+            elif returns_input and cell and cell not in outputs:
+                new.input[row], new.output[row] = cell, success_cell
             elif returns_old_text and cell not in outputs and type(values[cell]) is type(values[old.input[row]]) is str:
                 new.output[row] = self._new_cell(values[cell] + values[old.input[row]])
 
@@ -253,7 +259,7 @@ class _Rewriter:
                 outputs[cell] = self._new_cell(self.responses.decoded(response))
             elif meaning == "ok":
                 outputs[cell] = success_cell
-            elif meaning not in ("value", "previous", COUNT):
+            elif meaning not in ("value", "previous", "input", COUNT):
                 # A named meaning such as `absent` becomes null. Any other is a literal, such as `false`.
                 outputs[cell] = 0 if meaning in MEANINGS else self._new_cell(_parse_token(meaning))
         return outputs, outcomes
@@ -292,15 +298,10 @@ def _parse_token(token: str) -> Value:
         return token
 
 
-def _with_merged_keys(history: History) -> History:
-    """Merge the key `"1"` into 1 if both occur, which happens with clients in different languages."""
+def keys_with_two_types(history: History) -> dict[Value, int]:
+    """Map the key `"1"` to 1 if both occur, which happens with clients in different languages."""
     keys = {key for (key,) in combinations(history.columns, "key")}
-    numbers = {str(key): key for key in keys if type(key) is int and str(key) in keys}
-    if not numbers:
-        return history
-    changed = recoded(history.columns, "key", lambda key: numbers.get(key, key))
-    key = min(numbers.values())
-    return history.with_columns(changed, f'keys mix numbers and strings: "{key}" was interpreted as {key}')
+    return {str(key): key for key in keys if type(key) is int and str(key) in keys}
 
 
 def without_option_tag(text: str) -> str:

@@ -38,7 +38,7 @@ class Source:
         self.number = number
         self.warnings: list[str] = []
         self.spellings: dict[int, dict[str, str]] = {}
-        """Line -> field -> the original text of a cell that was parsed as, for example, a float, a boolean or null."""
+        """Line -> field -> the original text of a cell that was trimmed, or parsed as a float, a boolean or null."""
         self.truncation_error: HistoryError | None = None
         """The error for a truncated last record that was skipped. It is raised if there are no other records."""
         self.truncated_record: Record = {}
@@ -76,6 +76,11 @@ class Source:
         }
         if spellings:
             self.spellings[self.number] = spellings
+
+    def note_spaces(self, texts: Iterable[tuple[str, str]], record: Record) -> None:
+        """Save the original text of the current record's cells that have lost outer spaces."""
+        if trimmed := {name: text for name, text in texts if text != text.strip() and record.get(name) != text}:
+            self.spellings.setdefault(self.number, {}).update(trimmed)
 
     def reject_record(self, why: str, *, is_truncated: bool) -> None:
         """Raise `HistoryError` for the current record or, if it is truncated, only warn."""

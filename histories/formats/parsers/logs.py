@@ -40,7 +40,7 @@ PRINTED: Final = re.compile(rf"(?m)$|(?P<record>{printed.RECORD_START.pattern})"
 """
 
 _JOINED: Final = re.compile(
-    rf"(?:(?:\w+\s*=\s*)?(?:\w*[\[({{]\s*)+(?:\w+\s*(?:=>|:)\s*)?|(?=.*[,\[({{]\s*\n))[\w.:&]*\s*{printed.RECORD_START.pattern}"
+    rf"(?:(?:\w++\s*=\s*)?(?:\w*+[\[({{]\s*)+(?:\w+\s*(?:=>|:)\s*)?|(?=.*[,\[({{]\s*\n))[\w.:&]*\s*{printed.RECORD_START.pattern}"
 )
 """Matches the start of a text with several printed records per line, or with records that span lines."""
 
@@ -51,8 +51,10 @@ _LIST: Final = re.compile(r"\[\s*[\w.:&]*\s*$")
 _PAIR: Final = re.compile(
     r"""(?<![\w.-])([A-Za-z_][\w.-]*)=(?!>)("(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'"""
     r"""|\[(?:[^\[\]]|\[(?:[^\[\]]|\[[^\[\]]*\])*+\])*+\]+|\[[^\]]*\]+|\([^)]*\)|\{[^}]*\}|<[^<>]*>"""
-    r"""|(?:\w+(?:\(\S*\)|\[\S*\])|[^\s,;)\]}]|;(?![\w.-]+=))*)"""
+    r"""|(?:\w++(?:\(\S*\)|\[\S*\])?|[^\s,;)\]}]|;(?![\w.-]+=))*)"""
 )
+_SPACE_AFTER_VALUE: Final = re.compile(r"""(?<![\w:=])(\w++)[=:]([^\s,"'=:]++ +)(?=, | \w++:)""")
+"""Matches a name and an unquoted value that ends with a space, as in Java's `a=x , b=y` and Go's `a:x  b:y`."""
 _from_json: Final = json.JSONDecoder().raw_decode
 
 
@@ -105,6 +107,8 @@ def records(source: Source, text: str, notation: re.Pattern[str], first_line: in
             break
         if len(parsed) == 1 and notation is LOGGED:
             source.note_spellings(_PAIR.findall(text, offset, end), parsed[0])  # `1.10` may differ from `1.1`.
+        if len(parsed) == 1:
+            source.note_spaces(_SPACE_AFTER_VALUE.findall(text, offset, end), parsed[0])
         yield from parsed
         if not parsed and (not offset or text[offset - 1] == "\n") and re.search(r"[\w\0]", text[offset:end]):
             skipped_lines.append(source.number)

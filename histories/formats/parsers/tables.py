@@ -13,7 +13,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from functools import lru_cache
 from io import StringIO
-from itertools import islice
+from itertools import islice, zip_longest
 from typing import Any, Final
 
 import msgspec
@@ -102,6 +102,7 @@ def rows(source: Source, text: str) -> Iterator[Record]:
         source.number = header_index + 1 + reader.line_num
         names = _unique_names(names, delimiter)
         parsed_cells = _CellCache(delimiter)
+        separator = separator_of(lines[header_index], delimiter)
         # `source.number` is the line on which the next row starts.
         for row in reader:
             # A multi-line row may be an unclosed quote, so parse it again strictly.
@@ -116,17 +117,35 @@ def rows(source: Source, text: str) -> Iterator[Record]:
                 comment_lines.append(source.number)
             elif is_clearly_record or (row != header and _has_record(source, row, len(names), delimiter)):
                 record = dict(zip(names, map(parsed_cells.__getitem__, cells), strict=False))
+                line = lines[source.number - 1]
                 if cells != row:
-                    record |= _quoted_with_spaces(zip(names, row, strict=False), record, lines[source.number - 1])
+                    record |= _quoted_with_spaces(zip(names, row, strict=False), record, line)
                 record.pop("", None)
                 # Record spellings that parsing loses, because `1.10` and `1.1` may turn out to be different strings.
                 if not parsed_cells.spelled.isdisjoint(cells):
                     source.note_spellings(zip(names, cells, strict=False), record)
+                if separator and (cells != row or f"{separator} " in line or line[0] == " "):
+                    source.note_spaces(zip(names, _with_leading_spaces(row, line, separator), strict=False), record)
                 yield nested(record) if has_dotted_names else record
             source.number = header_index + 1 + reader.line_num
     except csv.Error as error:
         raise source.error_here(f"malformed table: {error}: close each quotation mark in this row") from None
     source.warnings += ignored_line_warnings(comment_lines)
+
+
+def separator_of(header: str, delimiter: str) -> str:
+    """Return the text between all names of the header, such as `, `, or "" if the columns are aligned with spaces."""
+    for separator in (delimiter, f"{delimiter} "):
+        if delimiter != " " and all(name == name.strip() for name in header.rstrip().split(separator)):
+            return separator
+    return ""
+
+
+def _with_leading_spaces(row: list[str], line: str, separator: str) -> Iterator[str]:
+    """Restore the spaces that `csv` has skipped before unquoted cells, except for that of the separator."""
+    delimiter, padding = re.escape(separator[0]), separator[1:]
+    starts = re.findall(rf'(?:^|{delimiter}{padding and " ?"})(?: *"[^"]*+(?:""[^"]*+)*+"|( *))[^{delimiter}]*', line)
+    return (spaces + cell for spaces, cell in zip_longest(starts[: len(row)], row, fillvalue=""))
 
 
 def _quoted_with_spaces(cells: Iterable[tuple[str, str]], record: Record, line: str) -> Record:

@@ -85,14 +85,26 @@ class Table:
         """The values of a field as the file spells them; empty where there is none."""
         both = zip(self.lines, self.column(field), strict=True)
         noted = self.source.spellings  # Texts that parsing lost, such as `1.10`, by line and field.
-        return [noted.get(line, {}).get(field) or (str(v) if type(v) in (int, str) else "") for line, v in both]
+        return [
+            str(value) if type(value) is str else noted.get(line, {}).get(field, "").strip() or _digits(value)
+            for line, value in both
+        ]
+
+    def cells_with_spaces(self, field: str) -> dict[int, str]:
+        """The original text of each cell from which the parser has removed outer spaces, by row."""
+        noted = self.source.spellings if field in self.raw else {}
+        texts = ((row, noted[line].get(field, "")) for row, line in enumerate(self.lines) if line in noted)
+        return {row: text for row, text in texts if text != text.strip()}
 
     def keep_text(self, fields: Iterable[str], text: str) -> None:
         """Keep cells with this spelling as strings, instead of the number or null that they were parsed as."""
         for field in filter(self.raw.__contains__, fields):
-            both = zip(self.spellings_of(field), self.raw[field], strict=True)
-            self.raw[field] = [text if spelled == text else value for spelled, value in both]
-            self.types[field].add(str)
+            self.replace_cells(field, {row: text for row, each in enumerate(self.spellings_of(field)) if each == text})
+
+    def replace_cells(self, field: str, texts: Mapping[int, str]) -> None:
+        """Put strings into these rows of a field."""
+        self.raw[field] = [texts.get(row, value) for row, value in enumerate(self.raw[field])]
+        self.types[field].add(str)
         self._cache.clear()
 
     def cached[T](self, key: object, compute: Callable[[], T]) -> T:
@@ -111,6 +123,10 @@ class Table:
     def error_at(self, row: int, reason: str) -> HistoryError:
         """An error that names the line of this record."""
         return HistoryError(reason, self.source.path, self.lines[row])
+
+
+def _digits(value: Any) -> str:
+    return str(value) if type(value) is int else ""
 
 
 def values_at(column: Sequence[Any] | Mapping[int, Any], rows: Iterable[int | None]) -> list[Any]:

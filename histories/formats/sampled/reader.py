@@ -5,6 +5,7 @@ because the native `Scan` needs it, and then inferred again from the sample: a `
 `Excerpt`. Each `require` leaves the file to the general reader if the sample may be misleading.
 """
 
+import re
 from contextlib import suppress
 from typing import Final
 
@@ -26,7 +27,7 @@ from ..mapping.apply import apply
 from ..mapping.cells import Cells
 from ..parsers import logs
 from ..parsers.records import HEAD_BYTES
-from ..parsers.tables import header_of
+from ..parsers.tables import header_of, separator_of
 from ..rows.plain import NOT_PLAIN
 from ..vocabulary import NEMESIS, UNITS
 from . import coverage
@@ -122,7 +123,17 @@ def _delimiter_of(data: bytes) -> str:
     delimiter, header_line = header_of(beginning) or ("", 0)
     is_csv = delimiter in (",", ";", "\t") and header_line == 0 and not logs.notation_of(beginning)
     require(is_csv, "neither JSON nor CSV")
+    separator = separator_of(beginning.partition("\n")[0], delimiter)
+    require(not (separator and _has_outer_spaces(data, separator.encode())), "spaces that may belong to a value")
     return delimiter
+
+
+def _has_outer_spaces(data: bytes, separator: bytes) -> bool:
+    """Whether an unquoted cell of a table has spaces that the scan would remove."""
+    if b" " not in data:
+        return False
+    unquoted = b'"'.join(data.split(b'"')[::2])
+    return re.search(rb" (?:[%s\r\n]|\Z|(?<=\n )|(?<=%s ))" % (separator[:1], separator), unquoted) is not None
 
 
 def _guess_layout(path: str, format: str, head: Scan, options: Options) -> FieldMapping:
