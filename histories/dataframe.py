@@ -93,10 +93,7 @@ def _from_exported(frame: pd.DataFrame, coarse: bool | None, options: Options) -
 
 
 def _inferred(frame: pd.DataFrame, options: Options) -> History:
-    # pandas converts integer columns with missing values to floats, so a written 3 would be read as 3.0.
-    plain = frame.convert_dtypes()
-    for name in plain:
-        plain[name] = _for_json(plain[name])
+    plain = pd.DataFrame({name: _for_json(column) for name, column in frame.reset_index(drop=True).items()})
     # As JSON Lines, the frame goes through the same inference as a file.
     data = plain.to_json(orient="records", lines=True, date_format="iso", date_unit="ns", double_precision=15).encode()
     has_fields = any(option in ("fields", "none") for option, _ in options)
@@ -115,14 +112,16 @@ def _inferred(frame: pd.DataFrame, options: Options) -> History:
 
 
 def _for_json(column: pd.Series[Any]) -> pd.Series[Any]:
-    """Convert the times and the Python objects that `to_json` cannot write, or writes in another form."""
-    if column.dtype.kind == "m":
+    """Convert the types that `to_json` cannot write, or writes in another form than `from_records` does."""
+    kind = column.dtype.kind
+    if kind == "m":
         return column.astype("timedelta64[ns]").dt.total_seconds()
-    if column.dtype.kind == "M":
+    if kind == "M":
         return pd.to_datetime(column.astype(object), utc=True) if isinstance(column.dtype, pd.ArrowDtype) else column
-    if column.dtype.kind in "OSV" and not isinstance(column.dtype, pd.StringDtype):
-        return column.astype(object).map(_without_bytes)
-    return column
+    if kind in "OS" and not isinstance(column.dtype, pd.StringDtype):
+        column = pd.Series([*map(_without_bytes, column.astype(object))], dtype=object)
+    # pandas converts integer columns with missing values to floats, so a written 3 would be read as 3.0.
+    return column.convert_dtypes()
 
 
 def _without_bytes(value: Any) -> Any:

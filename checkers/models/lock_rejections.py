@@ -3,6 +3,7 @@
 Such an operation changes nothing, and is legal only in a state in which it could not have succeeded.
 """
 
+from collections.abc import Sequence
 from typing import Final
 
 from msgspec.structs import replace
@@ -10,7 +11,7 @@ from msgspec.structs import replace
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
 
-from .model import ANY, Adapted, Model, State, Step
+from .model import ANY, Adapted, Anomaly, Model, State, Step
 from .operation_names import map_operations
 
 _REJECTED: Final = "rejected "
@@ -41,10 +42,21 @@ def adapted_to_rejections(model: Model, history: History) -> Adapted:
         is_reset=lambda operation: not _is_rejected(operation) and lock.is_reset(operation),
         beside=lock.beside,
         assumes=lock.assumes,
+        anomaly=_anomaly,
         describe=lock.describe,
         describe_state=lock.describe_state,
     )
     return Adapted(checking, map_operations(adapted.history, renamed), adapted.notes)
+
+
+def _anomaly(culprit: Operation, _kept: Sequence[Operation], _operations: Sequence[Operation]) -> Anomaly:
+    names = {
+        "acquire": "acquired while it was held",
+        "release": "released without being held",
+        f"{_REJECTED}acquire": "refused while it was free",
+        f"{_REJECTED}release": "its holder could not release it",
+    }
+    return names[culprit.f], ()
 
 
 def _is_rejected(operation: Operation) -> bool:

@@ -129,11 +129,18 @@ class Lock:
         return True
 
 
+_VAGUE_RESPONSES = {
+    **dict.fromkeys(("cas", "acquire", "release"), (None, "maybe")),
+    **dict.fromkeys(("delete", "inc"), (None,)),
+    "put": (None, "OK "),
+}
+"""A recorder need not store an update's result, and `maybe` is an unknown outcome."""
+
 OBJECTS = {each.__name__: each for each in (Register, CasRegister, Store, Counter, Set, Queue, Lock)}
 
 
 def valid_calls(name: str, random: Random, count: int = 12) -> list[Call]:
-    """Random calls. The first and the last use each of the object's first two operations."""
+    """Random calls. The history begins and ends with the object's first two operations."""
     target = OBJECTS[name]()
     calls = []
     for number in range(count):
@@ -145,12 +152,15 @@ def valid_calls(name: str, random: Random, count: int = 12) -> list[Call]:
 
 
 def is_allowed(name: str, calls: list[Call]) -> bool:
-    """Whether the reference gives these responses. Null may replace a response that a recorder need not store."""
+    """Whether the reference gives these responses, or ones that say less."""
     target = OBJECTS[name]()
-    for op, key, argument, response in calls:
+    for index, (op, key, argument, response) in enumerate(calls):
+        if op == "put" and isinstance(response, str) and response.strip() != "OK":
+            # An unknown word may be a status. It does no harm if no response shows whether the put took effect.
+            return is_allowed(name, [*calls[:index], *calls[index + 1 :]])
         expected = getattr(target, op)(key, argument)
-        is_optional = op in ("put", "delete", "inc", "release") or (op in ("cas", "acquire") and expected)
-        if repr(response) != repr(expected) and not (response is None and is_optional):
+        allowed = [expected, *_VAGUE_RESPONSES.get(op, ())]
+        if repr(response) not in map(repr, allowed):  # Unlike `==`, this keeps 1 and True apart.
             return False
     return True
 

@@ -6,6 +6,7 @@ import sys
 import pandas as pd
 import pytest
 
+import splitbrain
 from splitbrain.errors import HistoryError
 from splitbrain.histories.event import Completion, Invocation
 from splitbrain.histories.history import History
@@ -52,3 +53,18 @@ def test_duplicate_column_names_are_reported() -> None:
     frame = pd.DataFrame({"client": [0], "op": ["write"], "value": [1], "start": [0], "end": [10]})
     with pytest.raises(HistoryError, match="several columns called value: rename or drop all but one"):
         History.from_pandas(pd.concat([frame, frame[["value"]]], axis=1))
+
+
+@pytest.mark.parametrize("is_arrow", [False, True])
+@pytest.mark.parametrize(("read", "grade"), [(b"\xff2", "valid"), (b"\xff1", "invalid")])
+def test_bytes_and_timestamps_get_the_verdict_of_dictionaries(read, grade, is_arrow):
+    records = [
+        {"client": 0, "op": op, "key": b"k", "value": value}
+        | {name: pd.Timestamp("2026-01-01") + pd.Timedelta(2 * n + late) for late, name in enumerate(("start", "end"))}
+        for n, (op, value) in enumerate([("write", b"\xff1"), ("write", b"\xff2"), ("read", read)])
+    ]
+    frame = pd.DataFrame(records)
+    if is_arrow:
+        pytest.importorskip("pyarrow")
+        frame = frame.astype({"value": "binary[pyarrow]"} | dict.fromkeys(("start", "end"), "timestamp[ns][pyarrow]"))
+    assert splitbrain.check(frame).grade == splitbrain.check(records).grade == grade

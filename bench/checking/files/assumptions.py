@@ -14,7 +14,7 @@ from splitbrain.checkers.consistency.clients import doubtful_client_fields
 from splitbrain.checkers.models.initial_values import SINGLE_VALUE_MODELS
 from splitbrain.checkers.models.model_inference import may_have_versions
 from splitbrain.checkers.models.operation_names import functions
-from splitbrain.checkers.models.values import canonical, format_model_value, is_default
+from splitbrain.checkers.models.values import canonical, is_default
 from splitbrain.checkers.responses import STATUS_CODES
 from splitbrain.checkers.verdict import Validity
 from splitbrain.histories.field_mapping import (
@@ -47,7 +47,8 @@ def assumptions_behind(result: CheckResult, options: CheckOptions) -> Iterator[A
         yield status_codes
     if result.verdicts[0].validity is not Validity.INVALID:
         return
-    for subject, choices in (*_other_models(result, options), *_other_initial_values(result)):
+    initial_values = _other_initial_values(result) if options.initial is None else ()
+    for subject, choices in (*_other_models(result, options), *initial_values):
         yield Ambiguity(subject, choices, only_excuses=True)
 
 
@@ -117,7 +118,7 @@ def _other_initial_values(result: CheckResult) -> Iterator[tuple[str, dict[str, 
         return
     initial: Value = next(iter(values.values())) if len(values) == 1 else (BY_KEY, tuple(values_by_key.items()))
     if len(reads) > 1 or is_default(initial):  # A single value other than 0, "" or false is a corrupt read.
-        choices = {"nothing": "null", format_model_value(initial): as_json(initial)}
+        choices = {"nothing": "null", "the values that were read": as_json(initial)}
         yield "the initial value of the keys", {label: check_option("initial", text) for label, text in choices.items()}
 
 

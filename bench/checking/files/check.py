@@ -3,6 +3,7 @@
 import os
 from collections import deque
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
@@ -100,16 +101,15 @@ def check_until_counterexample(source: str | History, options: CheckOptions, bud
 def unresolved_reason(history: History) -> str:
     """Return why an exported copy of a loaded history must have no verdict, or "" if it gets the same one."""
     exported = History.from_columns(history.columns, coarse=history.coarse, initial=history.initial)
-    try:
-        with advice_for_python():
-            original, copy = (next(check_history(each, CheckOptions(), Budget())) for each in (history, exported))
-    except HistoryError, UsageError:
-        return "the original file has open questions: check it instead"
-    if original.grade == copy.grade != "unknown":
-        return ""
-    if original.grade != "unknown":
-        return "the verdict depends on how the original file was read: check it instead"
-    return f"the original file is inconclusive ({original.sentence.removesuffix(':')}): check it instead"
+    with suppress(HistoryError, UsageError):
+        original = next(check_history(history, CheckOptions(), Budget()))
+        if original.alternatives:
+            return f"the original file is ambiguous. {original.sentence} check that file instead"
+        if original.grade == "unknown":
+            return f"the original file is inconclusive: {original.sentence}"
+        if original.grade == next(check_history(exported, CheckOptions(), Budget())).grade:
+            return ""
+    return "the verdict depends on how the original file is read: check that file instead"
 
 
 def chosen_model(model: object) -> Model | Checker | None:

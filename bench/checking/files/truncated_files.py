@@ -12,7 +12,7 @@ from array import array
 from bisect import bisect_left
 from collections.abc import Callable, Iterator
 from functools import partial
-from itertools import chain, islice
+from itertools import chain
 from typing import Final
 
 from msgspec.structs import asdict, replace
@@ -24,6 +24,7 @@ from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.errors import HistoryError
 from splitbrain.histories.column_functions import scatter
 from splitbrain.histories.columns import NEVER, NO_TIME, OUTCOMES
+from splitbrain.histories.field_mapping import Options
 from splitbrain.histories.formats.parsers.tables import NULL_SPELLINGS
 from splitbrain.histories.formats.vocabulary import COUNTER_OPS, words
 from splitbrain.histories.history import History
@@ -53,12 +54,10 @@ def confirmed_results(
         results = chain([first], results)
     if grade != "valid":
         other_grade, other_results = _started(lambda: check(_without_last_line(history)))
-        is_only_cause = first is not None and other_grade in ("valid", "vacuous")
+        is_certain = first and other_grade in ("valid", "vacuous") and _is_always_invalid(history, first.choice, check)
         if other_grade == "invalid":
             results = other_results
-        elif first and is_only_cause and _has_no_valid_completion(history, first.choice, check):
-            pass
-        elif grade == "invalid" or other_grade not in (grade, "error"):
+        elif not is_certain and (grade == "invalid" or other_grade not in (grade, "error")):
             assert history.source.last_line is not None
             subject = f"{history.source.last_line.location} has no line break and may be truncated"
             found = "the violation" if grade == "invalid" else "the result"
@@ -81,7 +80,7 @@ def _raising(error: HistoryError) -> Iterator[CheckResult]:
     raise error
 
 
-def _has_no_valid_completion(
+def _is_always_invalid(
     history: History, choice: CheckerChoice, check: Callable[[History], Iterator[CheckResult]]
 ) -> bool:
     """Whether the history is invalid however its last word continues: `read,5` with 57, if that was written."""
@@ -91,20 +90,17 @@ def _has_no_valid_completion(
     possible = _possible_words(history, choice)
     if possible is None or _may_lack_a_write(choice, _without_last_line(history)):
         return False
-    longer = (word for word in possible if word.startswith(line.last_word) and word != line.last_word)
-    endings = {word.removeprefix(line.last_word) for word in islice(longer, 100 * _MAX_COMPLETIONS)}
+    endings = {word.removeprefix(line.last_word) for word in possible if word.startswith(line.last_word)} - {""}
     if len(endings) > _MAX_COMPLETIONS:
         return False
     unused = _UNUSED_ENDING * (1 + max(map(len, endings), default=0))
-    grades = (_started(partial(_completed, history, ending, check))[0] for ending in (unused, *sorted(endings)))
-    return all(grade == "invalid" for grade in grades)
+    completions: list[Options] = [{WITH_ENDING: unused, ("answers", line.last_word + unused): "value"}]
+    completions += [{WITH_ENDING: ending} for ending in sorted(endings)]
 
+    def check_with(completion: Options) -> Iterator[CheckResult]:
+        return check(file.read(completion).with_initial(history.initial))
 
-def _completed(
-    history: History, ending: str, check: Callable[[History], Iterator[CheckResult]]
-) -> Iterator[CheckResult]:
-    assert history.reread is not None
-    return check(history.reread({WITH_ENDING: ending}))
+    return all(_started(partial(check_with, each))[0] == "invalid" for each in completions)
 
 
 def _possible_words(history: History, choice: CheckerChoice) -> Iterator[str] | None:

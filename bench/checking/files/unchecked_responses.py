@@ -116,18 +116,20 @@ def _unchecked_responses(history: History, kind: str, mapping: FieldMapping, nam
     cells = take_rows(columns.output, rows)
     differing = filter_rows(rows, compare_columns(columns.input, columns.output), {LESS, GREATER})
     responses = distinct_values(take_rows(columns.output, differing), columns.values)
+    all_responses = distinct_values(cells, columns.values)
     # A constant says nothing about the state, unless it is a value that was written.
-    is_constant = len(rows) > 1 and len({*map(repr, distinct_values(cells, columns.values))}) == 1
-    if is_constant and columns.values[cells[0]] not in listed_inputs(history, {kind, "write", "put"}):
+    is_constant = len(rows) > 1 and len({*map(repr, all_responses)}) == 1
+    if is_constant and all_responses[0] not in listed_inputs(history, {kind, "write", "put"}):
         return []
+    is_exception = len(cells) > 1 and cells.count(0) == len(cells) - 1  # All other responses are null.
     tokens = {token for f in names for token in mapping.answers.get(f, ())}
-    return [each for each in responses if not _is_acknowledgement(each) and option_token(each) not in tokens]
 
+    def is_acknowledgement(response: Value) -> bool:
+        if type(response) is int:  # The reader asks about 0 and 1 wherever they may be failures or counts.
+            return not is_exception if response in (0, 1) else known_meaning(response) == "ok"
+        return response in (True, False, ()) or is_blank(response) or known_meaning(response) == "ok"
 
-def _is_acknowledgement(response: Value) -> bool:
-    """The reader asks about false, 0 and 1 wherever they may be failures or counts."""
-    is_empty = is_blank(response) or response == ()
-    return is_empty or response in (0, 1) or (type(response) in (int, str) and known_meaning(response) == "ok")
+    return [each for each in responses if not is_acknowledgement(each) and option_token(each) not in tokens]
 
 
 def has_only_writes(history: History, choice: CheckerChoice, mapping: FieldMapping | None) -> bool:

@@ -196,7 +196,8 @@ class MappingBuilder:
         if len(meanings) == 1 and not unsupported:
             return meanings[0]
         if token == ALL:
-            subject = f"what {f} returns" if "previous" in meanings else f"how the responses to {f} are encoded"
+            is_encoding = {"previous", "input"}.isdisjoint(meanings)
+            subject = f"how the responses to {f} are encoded" if is_encoding else f"what {f} returns"
         elif token == BLANK_ERROR:
             subject = "what an empty error message means"
         elif token == ECHO:

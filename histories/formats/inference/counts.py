@@ -36,7 +36,8 @@ def counts_in_responses(index: ResponseIndex, f: str) -> None:
     subject = f"what the responses to {f} mean"
     wildcard = ("answers", f"{option_token(f)}:{ALL}")
     numbers = {response for response in index.responses[f] if isinstance(response, int)}
-    may_count = meaning is None and _may_count(index, f, numbers)
+    # `<all>` must not swallow a response that is neither a count nor a status.
+    may_count = meaning is None and _may_count(index, f, numbers) and not any(map(_is_data, index.responses[f]))
     if may_count and not any(builder.user_meaning(f, option_token(number)) for number in numbers):
         choices = {"only success": {wildcard: "ok"}, _COUNT_LABELS[kind]: {wildcard: COUNT}}
         builder.ambiguities[subject] = Ambiguity(subject, choices, only_adds=True)
@@ -54,6 +55,13 @@ def counts_in_responses(index: ResponseIndex, f: str) -> None:
         builder.responses.setdefault(f, {})[ALL] = meaning
         if meaning == COUNT or stems(f)[0] in _REDIS_COMMANDS or kind in ("append", "delete"):
             index.responses[f] -= numbers  # Keep later rules from reading 0 as a failure.
+
+
+def _is_data(response: object) -> bool:
+    """Whether it is a list, a fraction, or a text such as `7` that no later rule takes for a status."""
+    if type(response) is str:
+        return any(map(str.isdecimal, response)) and " " not in response and not known_text_meaning(response)
+    return type(response) is float or (type(response) is tuple and bool(response))
 
 
 def _may_count(index: ResponseIndex, f: str, numbers: set[int]) -> bool:

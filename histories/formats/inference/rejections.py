@@ -57,4 +57,4 @@ def _rejections(builder: MappingBuilder) -> Iterator[tuple[str, str, str, bool]]
                 if meaning == "fail" and name in _NO_LOCK:
                     yield f, token, meaning, True
             elif is_unchecked and (says_missing or name in ("notstored", "exists")):
-                yield f, token, meaning, kind in NEED_A_KEY and name != "exists"
+                yield f, token, meaning, kind in NEED_A_KEY | {"cas"} and name != "exists"

@@ -149,8 +149,18 @@ def _echoes(index: ResponseIndex, f: str) -> None:
         return
     if kind != "cas" and not all(type(response) is bool or known_text_meaning(response) for response in non_echoes):
         return
+    if kind == "put" and None in responses:  # As in Java, a put may return the previous value, or null.
+        index.rename(f, kind, "exchange")
     if index.decide(f, ECHO, ["value", "ok"] if index.updates_counter(f) else ["ok"]) == "ok":
         index.responses[f] = non_echoes | (responses & {None})
+
+
+def _changed_comparison(index: ResponseIndex, f: str) -> None:
+    """`cas [1, 2]`, completed as `cas [1, 3]`, may have applied either pair."""
+    pairs = {response for response in index.responses[f] if type(response) is tuple and len(response) == 2}
+    has_only_pairs = pairs and index.responses[f] - pairs <= {True, None}
+    if index.names[f] == "cas" and has_only_pairs and index.builder.fields_for("type") and not index.has_lists:
+        index.decide(f, ALL, ["ok", "input"], anywhere=False)
 
 
 def _other_spelling(index: ResponseIndex, f: str) -> None:
@@ -227,6 +237,7 @@ def _text_before_append(index: ResponseIndex, f: str) -> None:
 WHOLE_OPERATION_RULES: Final = (
     counts_in_responses,
     _echoes,
+    _changed_comparison,
     _other_spelling,
     _length_after_append,
     _text_before_append,

@@ -10,7 +10,8 @@ from typing import Any, Final
 
 from ...field_mapping import option_token
 from ..mapping.layout import functions_of
-from ..parsers.tables import value_of
+from ..parsers.printed import unquoted
+from ..parsers.tables import cell_of, value_of
 from ..rows.table import Table
 from ..vocabulary import COUNTER_OPS, MUTATING_OPS, READ_OPS
 from .builder import MappingBuilder
@@ -42,6 +43,9 @@ def _infer_for_values(builder: MappingBuilder, table: Table, row_kinds: Sequence
     fields = builder.fields_for(*_VALUE_MEANINGS)
     written = _texts(table, builder.fields_for("input", "value", "new"), _write_mask(builder, table, row_kinds)) - {""}
     read = _texts(table, builder.fields_for("output", "value"), [kind in READ_OPS for kind in row_kinds])
+    if "add" in row_kinds:
+        for text, elements in _lists_with_digit_strings(read):
+            _decide(builder, table, fields, elements, {text}, updates_use_all=False)
 
     for value, spellings in _values_with_several_spellings(written | read):
         written_spellings = spellings & written
@@ -51,6 +55,17 @@ def _infer_for_values(builder: MappingBuilder, table: Table, row_kinds: Sequence
             continue
         texts = written_spellings if value is None else spellings
         _decide(builder, table, fields, value, texts, updates_use_all=written_spellings == spellings - {""})
+
+
+def _lists_with_digit_strings(texts: set[str]) -> list[tuple[str, list[Any]]]:
+    """Return the cells such as `["5"]` with their elements, if a list such as `[4]` has numbers without quotes."""
+    cells = {text: unquoted(text) if text[:1] == '"' else text for text in sorted(texts)}  # Logs quote a whole list.
+    if not any(quote in cell for cell in cells.values() for quote in "\"'"):
+        return []
+    lists = {text: value for text, cell in cells.items() if type(value := value_of(cell)) is list}
+    if not any(int in map(type, elements) for elements in lists.values()):
+        return []
+    return [(text, elements) for text, elements in lists.items() if elements != cell_of(cells[text])]
 
 
 def _write_mask(builder: MappingBuilder, table: Table, row_kinds: Sequence[str | None]) -> list[bool]:
@@ -89,13 +104,13 @@ def _decide(
     else:
         meanings = ["decoded", "value"]  # `decoded` is the parsed value. The first meaning is the default.
 
-    canonical = "" if value is None else option_token(value)
+    canonical = "" if value is None or type(value) is list else option_token(value)
     for text in sorted(texts - {canonical}):
         token = option_token(text)
         meaning = builder.user_meaning("", token) or builder.choose_meaning(token, meanings)  # "": for any operation
         builder.spellings[token] = meaning
         if meaning == "value":
-            table.keep_text(fields, text)
+            table.reinterpret(fields, text, value if type(value) is list else text)
 
 
 def fields_with_blank_errors(builder: MappingBuilder, table: Table) -> list[str]:

@@ -118,7 +118,7 @@ def write(history: History) -> bytes:
     and for an unresolved history.
     """
     if history.source.unresolved:
-        raise HistoryError(f"EDN cannot record that {history.source.unresolved}, or save it as JSON Lines")
+        raise HistoryError(f"save it as JSON Lines, because EDN cannot record that {history.source.unresolved}")
     invoked: dict[int, Invocation] = {}
     maps = ({"index": index, **_fields(event, invoked)} for index, event in enumerate(history.events()))
     try:

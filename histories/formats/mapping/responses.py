@@ -225,7 +225,7 @@ class _Rewriter:
                 if outcome == "info" and not is_lock_operation(self.kinds[f]):
                     new.process[row] = next(self.new_processes)
                     self.clients[new.process[row]] = self.clients.get(old.process[row], old.process[row])
-            elif returns_input and cell and cell not in outputs:
+            elif returns_input and cell not in outputs and not isinstance(values[cell], bool | None):
                 new.input[row], new.output[row] = cell, success_cell
             elif returns_old_text and cell not in outputs and type(values[cell]) is type(values[old.input[row]]) is str:
                 new.output[row] = self._new_cell(values[cell] + values[old.input[row]])

@@ -47,11 +47,16 @@ _JOINED: Final = re.compile(
 _LIST: Final = re.compile(r"\[\s*[\w.:&]*\s*$")
 """Matches the opening of a list of records. The text before it describes the list, not its first record."""
 
+_CHARACTER: Final = r"(?:[^\s,;)\]}]|;(?![\w.-]+=))"
+_ARGUMENTS: Final = rf"(?:(?!(?<=\w)[(\[]){_CHARACTER})*+(?:\(\S*\)|\[\S*\]|{_CHARACTER})?"
+"""Matches up to the end of the brackets after a name, as in `Some(3)`. The search for that end reads the whole word, so
+it is made once for each type of bracket, and not at every position."""
+
 # Matches `name=value`. The value is quoted, bracketed, or a bare word such as `3` or `Some(3)`.
 _PAIR: Final = re.compile(
     r"""(?<![\w.-])([A-Za-z_][\w.-]*)=(?!>)("(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'"""
     r"""|\[(?:[^\[\]]|\[(?:[^\[\]]|\[[^\[\]]*\])*+\])*+\]+|\[[^\]]*\]+|\([^)]*\)|\{[^}]*\}|<[^<>]*>"""
-    r"""|(?:\w++(?:\(\S*\)|\[\S*\])?|[^\s,;)\]}]|;(?![\w.-]+=))*)"""
+    rf"|(?:{_ARGUMENTS}){{2}}{_CHARACTER}*+)"
 )
 _SPACE_AFTER_VALUE: Final = re.compile(r"""(?<![\w:=])(\w++)[=:]([^\s,"'=:]++ +)(?=, | \w++:)""")
 """Matches a name and an unquoted value that ends with a space, as in Java's `a=x , b=y` and Go's `a:x  b:y`."""

@@ -76,10 +76,18 @@ def parse_bracket(text: str, at: int, sign: str) -> tuple[Any, int]:
             break  # Unterminated: the field already has a value, and a new line or record starts.
         # Go prints strings without quotes, so a further word continues the value.
         elif token["word"] and fields[last_name] != "" and not token["comma"]:
-            fields[last_name] = f"{fields[last_name]} {token['word']}"
+            at = _end_of_words(text, at, sign)
+            fields[last_name] = f"{fields[last_name]}{text[token.start() : at]}"
         else:
             fields[last_name], at = _value(text, token, sign)
     raise ValueError("the record is unterminated")
+
+
+def _end_of_words(text: str, at: int, sign: str) -> int:
+    """Return the offset after the bare words that follow in this line."""
+    while (token := _tokens(sign).match(text, at)) and token["word"] and not token["comma"] and "\n" not in token[0]:
+        at = token.end()
+    return at
 
 
 def _value(text: str, token: re.Match[str], sign: str) -> tuple[Any, int]:

@@ -162,10 +162,10 @@ class _CellCache(dict[str, Any]):
 
     def __missing__(self, text: str) -> Any:
         value = cell_of(text, self.delimiter)
+        if text and not text.isdecimal() and not isinstance(value, str | dict):
+            self.spelled.add(text)
         if isinstance(value, list | dict):  # Mutable values must not be shared between records.
             return value
-        if text and not text.isdecimal() and not isinstance(value, str):
-            self.spelled.add(text)
         if len(self) < _CELL_CACHE_SIZE:
             self[text] = value
         return value

@@ -96,15 +96,15 @@ class Table:
         texts = ((row, noted[line].get(field, "")) for row, line in enumerate(self.lines) if line in noted)
         return {row: text for row, text in texts if text != text.strip()}
 
-    def keep_text(self, fields: Iterable[str], text: str) -> None:
-        """Keep cells with this spelling as strings, instead of the number or null that they were parsed as."""
+    def reinterpret(self, fields: Iterable[str], text: str, value: Any) -> None:
+        """Give the cells with this spelling another value than the one that they were parsed as."""
         for field in filter(self.raw.__contains__, fields):
-            self.replace_cells(field, {row: text for row, each in enumerate(self.spellings_of(field)) if each == text})
+            self.replace_cells(field, {row: value for row, each in enumerate(self.spellings_of(field)) if each == text})
 
-    def replace_cells(self, field: str, texts: Mapping[int, str]) -> None:
-        """Put strings into these rows of a field."""
-        self.raw[field] = [texts.get(row, value) for row, value in enumerate(self.raw[field])]
-        self.types[field].add(str)
+    def replace_cells(self, field: str, values: Mapping[int, Any]) -> None:
+        """Put these values into their rows of a field."""
+        self.raw[field] = [values.get(row, value) for row, value in enumerate(self.raw[field])]
+        self.types[field].update(map(type, values.values()))
         self._cache.clear()
 
     def cached[T](self, key: object, compute: Callable[[], T]) -> T:

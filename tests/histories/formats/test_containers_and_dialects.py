@@ -138,7 +138,8 @@ def test_an_unusual_write_response_is_not_assumed_to_be_a_success(done: object, 
         {"client": 1, "op": f, "arg": given, "result": found, "start": 2 * at, "end": 2 * at + 1}
         for at, (f, given, found) in enumerate(calls)
     ]
-    assert splitbrain.check(records).grade == ("valid" if not_done else "unknown")  # Null and 0 may be successes.
+    # Null and 0 may be successes, and NOT_STORED may say whether the key existed.
+    assert splitbrain.check(records).grade == ("valid" if not_done in (-1, "rollback") else "unknown")
     records[1]["result"] = done
     assert splitbrain.check(records).grade == "invalid"
 

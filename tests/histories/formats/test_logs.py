@@ -119,3 +119,11 @@ def test_a_list_for_each_client(check_text: Command) -> None:
         done = [{name: value for name, value in each.items() if name != "client"} for each in records(found)]
         assert check_text(json.dumps({"p0": done[:2], "p1": done[2:]})).exit_code == code
     assert check_text(json.dumps({"run1": done[:2], "run2": done[2:]})).exit_code == BAD_INPUT
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("piece", ["ab12", "a(b", "a[b"])
+def test_a_long_unquoted_value_is_read_in_linear_time(tmp_path, piece):
+    value = piece * 20_000  # With quadratic time, this takes minutes.
+    (tmp_path / "history").write_text(f"client=0 op=write key=x value={value} call=1 return=2\n" * 2)
+    assert [operation.input for operation in load(tmp_path / "history")] == [value] * 2

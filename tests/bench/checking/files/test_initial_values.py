@@ -79,9 +79,7 @@ def test_transactions_that_read_an_unwritten_zero_get_a_question(capsys: pytest.
     assert "h.jsonl --initial 0" in capsys.readouterr().out
     assert [check(rows, "--initial", each) for each in ("0", "null")] == [0, 1]
     assert check([*rows, txn(("r", "x", 0))]) == 1
-    assert "with --initial 0 it is invalid" in capsys.readouterr().out
     assert check(ROWS) == 1
-    assert "with --initial 5 it is valid" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize(

@@ -194,7 +194,32 @@ def test_a_weaker_level_needs_no_times_to_keep_its_violation(check):
     rows = [row(0, "write", 11, 1), row(0, "write", 12, 2), row(0, "read", 11, 3), row(1, "read", 12, 4)]
     text = table("client op key value")(rows).rstrip()
     assert check(text, level="sequential").grade == "invalid"
+    rows[1]["value"] = 112
     assert check(table("client op key value")(rows[:3]).rstrip(), level="sequential").grade == "unknown"
+
+
+@pytest.mark.parametrize("name", ["value last", "pairs", "history.txt", "CSV events"])
+@pytest.mark.parametrize(
+    ("calls", "grade"),
+    [
+        ("write 10, read 5", "invalid"),
+        ("write 57, read 5", "unknown"),
+        ("write 57, write 8, read 5", "invalid"),
+        ("write 5, write 57, read 5", "unknown"),
+        ("inc 30, inc 24, read 5", "unknown"),
+        ("inc 30, inc 34, read 5", "invalid"),
+        ("enqueue a, enqueue b, dequeue b", "invalid"),
+        ("enqueue bc, enqueue b, dequeue b", "unknown"),
+    ],
+)
+def test_a_last_line_is_a_violation_if_every_completion_is_one(check, name, calls, grade):
+    rows = [row(n % 2, *call.split(), 100 + 10 * n) for n, call in enumerate(calls.split(", "))]
+    assert check(FORMATS[name](rows).rstrip()).grade == grade
+
+
+def test_a_last_line_may_have_read_a_lost_write_if_reads_precede_their_writes(check):
+    rows = [row(1, "read", 11, 101), row(0, "write", 11, 100) | {"end": 110}, row(1, "read", 5, 120)]
+    assert check(FORMATS["value last"](rows).rstrip()).grade == "unknown"
 
 
 def test_a_pass_names_the_ignored_line(check):

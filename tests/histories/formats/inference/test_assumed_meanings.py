@@ -115,8 +115,9 @@ def test_one_record_for_each_transaction(text: str, check_text: Command) -> None
 
 
 def test_rows_that_nobody_wrote_may_be_initial_values(check_text: Command) -> None:
-    said = check_text(transactions({"reads": {"x": 10, "y": 20}}, {"writes": {"x": 11}})).stdout
-    assert """with --initial '{"x":10,"y":20}' it is valid""" in said
+    result = check_text(transactions({"reads": {"x": 10, "y": 20}}, {"writes": {"x": 11}}))
+    assert result.exit_code == 2
+    assert """--initial '{"x":10,"y":20}'""" in result.stdout
 
 
 @pytest.mark.parametrize("options", [[], ["--level", "serializable"]])

@@ -182,9 +182,9 @@ def test_responses_determine_the_verdict(records, grade):
     assert splitbrain.check(timed(*records)).grade == grade
 
 
-def test_the_field_mapping_shows_ignored_responses(tmp_path, capsys):
+def test_an_ignored_response_needs_a_declaration(tmp_path, capsys):
     (path := tmp_path / "h.json").write_text(json.dumps(timed(PUT | {"result": 4711}, GET)))
-    assert run(["check", str(path)]) == 0
+    assert run(["check", str(path)]) == 2
     assert "put:<all>=ok" in capsys.readouterr().out
     assert run(["check", str(path), "--answers", "put:<all>=ok"]) == 0
 
@@ -220,19 +220,24 @@ def calls_in(text):
     ("calls", "grade", "said"),
     [
         ('add 5 "STORED"; add 6 "NOT_STORED"; get null 5', "valid", ""),
-        ('set 5 "STORED"; add 6 "NOT_STORED"; incr 1 6; get null 6', "valid", "add → NOT_STORED"),
+        ('set 5 "STORED"; add 6 "NOT_STORED"; incr 1 6; get null 6', "unknown", "add → NOT_STORED"),
         ('add 5 "NOT_STORED"; set 6 "STORED"; get null 6', "invalid", ""),
         ('set 5 "STORED"; add 6 "STORED"; get null 6', "invalid", ""),
-        ('set "a" "STORED"; append "b" "NOT_STORED"; get null "a"', "valid", "append → NOT_STORED"),
-        ('set 1 "STORED"; incr 2 "NOT_FOUND"; set 7 "STORED"; get null 7', "valid", "incr → NOT_FOUND"),
-        ("tryLock null true; unlock null true; tryLock null false", "valid", "tryLock → false"),
+        ('set "a" "STORED"; append "b" "NOT_STORED"; get null "a"', "unknown", "append → NOT_STORED"),
+        ('set 1 "STORED"; incr 2 "NOT_FOUND"; set 7 "STORED"; get null 7', "unknown", "incr → NOT_FOUND"),
+        ("tryLock null true; unlock null true; tryLock null false", "unknown", "tryLock → false"),
         ("tryLock null true; unlock null true", "valid", ""),
+        ("tryLock null true; tryLock null false; unlock null true; unlock null false", "valid", ""),
+        ('incr 2 "NOT_FOUND"; set 7 "STORED"; get null 7', "valid", ""),
+        ('put "a" 200; put "b" 201; get null "b"', "valid", ""),
+        ('put "a" 17; put "b" 17; get null "b"', "valid", ""),
+        ('put "a" 17; put "b" 18; get null "b"', "unknown", "put:<all>=ok"),
         ("put 1 null; put 2 1; get null 2", "valid", ""),
         ("put 5 1; put 6 1; get null 6", "valid", ""),
-        ("put 1 2; put 2 1; get null 2", "valid", "f={'put': 'exchange'}"),
-        ("put 1 null; put 2 2; get null 2", "valid", "f={'put': 'exchange'}"),
-        ("put 5 null; put 6 1; get null 6", "valid", "f={'put': 'exchange'}"),
-        ("put 5 null; delete null 6; get null null", "valid", "f={'delete': 'exchange'}"),
+        ("put 1 2; put 2 1; get null 2", "unknown", "put=exchange"),
+        ("put 1 null; put 2 2; get null 2", "unknown", "put=exchange"),
+        ("put 5 null; put 6 1; get null 6", "unknown", "put=exchange"),
+        ("put 5 null; delete null 6; get null null", "unknown", "delete=exchange"),
         ('put "a" null; put "b" "z"; get null "b"', "unknown", "It depends"),
         ('put "a" null; remove null "z"; get null null', "unknown", "It depends"),
         ('SET "a" "OK"; SET ["b","GET"] "a"; GET null "b"', "unknown", "what `GET` in the input of SET is"),
@@ -242,4 +247,4 @@ def calls_in(text):
 def test_a_response_is_checked_or_reported_as_unchecked(calls, grade, said):
     verdict = splitbrain.check(calls_in(calls))
     assert verdict.grade == grade, verdict.reason
-    assert said in verdict.reason if said else "not checked" not in verdict.reason
+    assert said in verdict.reason

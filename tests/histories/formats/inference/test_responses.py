@@ -138,7 +138,7 @@ def test_counters_may_return_strings_as_redis_does(tmp_path: Path) -> None:
 
 def test_a_key_with_mixed_number_and_string_types(tmp_path: Path) -> None:
     file = tmp_path / "history.jsonl"
-    for found, code in (("b", 0), ("a", 1)):
+    for found, code in (("b", 2), ("a", 1)):
         rows = [("write", 1, "a", None), ("write", 1, "b", None), ("read", "1", None, found)]
         lines = (
             json.dumps(
@@ -148,4 +148,5 @@ def test_a_key_with_mixed_number_and_string_types(tmp_path: Path) -> None:
         )
         file.write_text("\n".join(lines))
         assert run(["check", str(file)]) == code
-        assert load(file).warnings == ('keys mix numbers and strings: "1" was interpreted as 1',)
+        assert run(["check", str(file), "--answers", "key:<all>=decoded"]) == code % 2
+        assert run(["check", str(file), "--answers", "key:<all>=value"]) == 1
