@@ -41,12 +41,7 @@ EXPLICIT = {
     "read_responses/word_for_failure",
     "responses/known_texts",
     # The response is a refusal.
-    "outcomes/lock_is_taken",
-    "outcomes/not_found_for_a_change",
-    "write_responses/acquire_without_a_grant",
-    "write_responses/false_refuses",
     "write_responses/known_word",
-    "write_responses/lock_is_taken",
 }
 """The rules that split keys or leave operations unacknowledged without an alternative, because the file says so."""
 

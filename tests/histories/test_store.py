@@ -105,7 +105,7 @@ def test_a_last_line_with_invalid_json_counts_as_torn(tmp_path: Path, tail: byte
         ),
         (HEADER + INVOKE.replace(":3", ":" + "[" * 100_000) + OK, ":2: nested too deeply"),
         (
-            HEADER.replace("1", "5"),
+            HEADER.replace("1", "6"),
             ":1: format version 6 is not supported (newest: 5): upgrade Splitbrain",
         ),
         (HEADER.replace("splitbrain", "other"), ":1: the format is 'other', not 'splitbrain'"),

@@ -231,7 +231,7 @@ class _Check(Struct, frozen=True):
             check = replace(self, options=self._options_with(choices, default))
             with time_limit(clock.left().seconds):
                 history = default.reread(read_options) if read_options and default.reread else default
-                history = history if check.options.chosen is self.options.chosen else reread_for(check.options, history)
+                history = history if len(read_options) == len(choices) else reread_for(check.options, history)
             questions = history.reading.questions if history.reading else ()
             if self._is_misread(history, default):
                 return Interpretation(choices, questions, grade="")
@@ -240,6 +240,8 @@ class _Check(Struct, frozen=True):
             return Interpretation(choices, (), grade="")
         if result.grade == "unknown" and clock.spent():
             raise OutOfTimeError
+        if result.grade == "unknown" and ("check", "model") in choices:  # The values do not suit the other model.
+            return Interpretation(choices, (), grade="")
         return _interpretation(choices, (*questions, *check._assumptions(result)), result)
 
     def _options_with(self, choices: Options, history: History) -> CheckOptions:

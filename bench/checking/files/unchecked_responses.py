@@ -79,7 +79,10 @@ def response_ambiguities(
         return
     for kind in sorted(functions(history).intersection(_ignored_functions(choice))):
         names = [f for f, ours in {**mapping.names, **user_names}.items() if ours == kind] or [kind]
-        undeclared = [f for f in names if not _is_settled(f, mapping, user_names)]
+        undeclared = [f for f in names if ALL not in mapping.answers.get(f, ())]
+        if grade == "valid":
+            answered = () if repeats_arguments else set(mapping.doubted).intersection(user_names)
+            undeclared = [f for f in undeclared if f not in answered and not _may_be_exchange(f, mapping)]
         responses = _unchecked_responses(history, kind, mapping, names) if undeclared else []
         if not responses:
             continue
@@ -99,11 +102,9 @@ def response_ambiguities(
         yield Ambiguity(f"what responses such as `{undeclared[0]} → {example}` are", choices, _OTHER_RESULTS)
 
 
-def _is_settled(f: str, mapping: FieldMapping, user_names: Mapping[str, str]) -> bool:
-    """Return whether all responses to `f` have a meaning, or the reader has asked whether they are previous values."""
-    offers_exchange = any({("f", f): "exchange"} in each.choices.values() for each in mapping.questions)
-    has_answered = f in mapping.doubted and f in user_names
-    return ALL in mapping.answers.get(f, ()) or offers_exchange or has_answered
+def _may_be_exchange(f: str, mapping: FieldMapping) -> bool:
+    """Return whether the reader asks if `f` returns previous values, so that its responses are checked as such."""
+    return any({("f", f): "exchange"} in each.choices.values() for each in mapping.questions)
 
 
 def _unchecked_responses(history: History, kind: str, mapping: FieldMapping, names: Sequence[str]) -> list[Value]:

@@ -48,13 +48,16 @@ def counts_in_responses(index: ResponseIndex, f: str) -> None:
         choices = {"only success": {wildcard: "ok"}, _COUNT_LABELS[kind]: {wildcard: COUNT, deleted_key: "1"}}
         builder.ambiguities[subject] = Ambiguity(subject, choices, only_adds=True)
 
-    if meaning == "input":
+    if meaning in ("ok", "input", COUNT):
         builder.responses.setdefault(f, {})[ALL] = meaning
-        index.responses[f] = {response for response in index.responses[f] if known_text_meaning(response)}
-    elif meaning in ("ok", COUNT):
-        builder.responses.setdefault(f, {})[ALL] = meaning
-        if meaning == COUNT or stems(f)[0] in _REDIS_COMMANDS or kind in ("append", "delete"):
+        if meaning != "ok" or stems(f)[0] in _REDIS_COMMANDS or kind in ("append", "delete"):
             index.responses[f] -= numbers  # Keep later rules from reading 0 as a failure.
+        if meaning == "input" or not may_count:  # The user has said that they are no previous values.
+            index.responses[f] = {each for each in index.responses[f] if _may_be_status(index, each)}
+
+
+def _may_be_status(index: ResponseIndex, response: object) -> bool:
+    return response in (None, 0, 1, -1) or (type(response) is str and not index.is_written(response))
 
 
 def _is_data(response: object) -> bool:

@@ -50,7 +50,10 @@ DOUBTFUL = (
 def verdict_of(folder: Path, *ends: dict[str, Any], answers: str = "", good: Any = ()) -> Any:
     """The verdict on a put of `a`, and then on these operations, which are gets unless they say otherwise."""
     rows = [{"op": "put", "value": "a", **dict(good)}, {"value": "a", **dict(good)}, *ends]
-    records = ({"client": n, "op": "get", "start": 10 * n + 1, "end": 10 * n + 5, **row} for n, row in enumerate(rows))
+    records = (
+        {"client": n, "op": "get", "key": "k", "start": 10 * n + 1, "end": 10 * n + 5, **row}
+        for n, row in enumerate(rows)
+    )
     (path := folder / "history.jsonl").write_text("\n".join(map(json.dumps, records)))
     return splitbrain.check(splitbrain.load(path, answers=answers))
 

@@ -341,7 +341,6 @@ def test_a_key_may_name_a_queue(verdict):
 def test_one_stale_read_is_a_violation_even_if_a_queue_explains_it(check_text):
     output = check_text(json_lines(paired([*store(put, get), put("a", 17), put("a", 18), get("a", 17)])))
     assert output.exit_code == 1
-    assert "--model queue" in output.stdout
 
 
 def test_one_answer_covers_extra_fields_and_unwritten_values(verdict):
