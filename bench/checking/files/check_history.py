@@ -37,7 +37,7 @@ from splitbrain.errors import (
     UsageError,
 )
 from splitbrain.histories import files, initial
-from splitbrain.histories.field_mapping import COUNT, Ambiguity, FieldMapping, Options, require_effect
+from splitbrain.histories.field_mapping import COUNT, NO_OPTIONS, Ambiguity, FieldMapping, Options, require_effect
 from splitbrain.histories.history import History
 from splitbrain.histories.jepsen_store import file_of, store_of
 from splitbrain.histories.line_numbers import MAX_REREAD_BYTES, LineNumbers
@@ -203,12 +203,14 @@ class _Check(Struct, frozen=True):
         for result in chain([first], stages):
             yield replace(result, agreement=agreement if questions and result.has_model else "")
 
-    def _assumptions(self, result: CheckResult) -> Iterator[Ambiguity]:
+    def _assumptions(self, result: CheckResult, choices: Options = NO_OPTIONS) -> Iterator[Ambiguity]:
         """Yield the ambiguities that the reader could not see. A run's own history has none."""
-        if self.run_dir is None:
-            yield from response_ambiguities(result.history, result.choice, result.grade, self.options.names)
-            if result.grade != "valid":
-                yield from assumptions_behind(result, self.options)
+        if self.run_dir is not None:
+            return
+        yield from response_ambiguities(result.history, result.choice, result.grade, self.options.names)
+        # Other fields together with another model would explain many real violations by chance.
+        if result.grade != "valid" and all(flag != "fields" for flag, _ in choices):
+            yield from assumptions_behind(result, self.options)
 
     def _compare(self, history: History, default: Interpretation, clock: Deadline) -> tuple[CheckResult | None, str]:
         """Return an unknown result if the interpretations disagree, and otherwise None and a note."""
@@ -242,7 +244,7 @@ class _Check(Struct, frozen=True):
             raise OutOfTimeError
         if result.grade == "unknown" and ("check", "model") in choices:  # The values do not suit the other model.
             return Interpretation(choices, (), grade="")
-        return _interpretation(choices, (*questions, *check._assumptions(result)), result)
+        return _interpretation(choices, (*questions, *check._assumptions(result, choices)), result)
 
     def _options_with(self, choices: Options, history: History) -> CheckOptions:
         """Apply the choices that concern the check. Raises UsageError if the initial values are known."""
