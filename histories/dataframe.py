@@ -129,7 +129,7 @@ def _without_bytes(value: Any) -> Any:
         return as_json(bytes(value))
     if isinstance(value, dict):
         return {_without_bytes(name): _without_bytes(item) for name, item in value.items()}
-    if isinstance(value, set | frozenset) or getattr(value, "ndim", 0):
+    if isinstance(value, set | frozenset) or getattr(value, "shape", None):
         value = as_json(value)
     return [*map(_without_bytes, value)] if type(value) in (list, tuple) else value
 

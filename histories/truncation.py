@@ -5,7 +5,6 @@ visibly truncated, or that causes an error, is ignored with a warning. Any other
 read again `WITHOUT_LAST_LINE` or `WITH_ENDING`, so that the check can tell whether its verdict depends on that line.
 """
 
-import re
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import Final
@@ -54,12 +53,6 @@ def _lines_before(path: str, data: bytes, line: OpenLine) -> Sequence[int]:
     return lines_in(path, data[: line.start], None, NO_OPTIONS)[0]
 
 
-def _last_word(data: bytes) -> str:
-    """Return the last field of the text if it is a single word, and otherwise ""."""
-    word = re.search(rb"(?:[,;|=\t]|:\w+ ) *([\w.+-]+)\Z", data[-200:])
-    return word[1].decode() if word else ""
-
-
 class _Files(Struct, frozen=True):
     """The files of one history, and the open last `lines` of some."""
 
@@ -93,7 +86,7 @@ class _Files(Struct, frozen=True):
             fields, lines = partial(whole_fields, data, line), partial(_lines_before, path, data, line)
             history = with_lost_records(history, last_line, data, fields, len(self.contents), lines)
         if doubtful:
-            word = _last_word(self.contents[doubtful[0]]) if len(self.contents) == 1 else ""
+            word = self.lines[doubtful[0]].last_word if len(self.contents) == 1 else ""
             last_line = LastLine(self._location(doubtful[0]), is_ignored=False, is_doubtful=True, last_word=word)
             history = history.with_source(last_line=last_line)
         return history.with_reader(partial(self.history, ignored, options)) if doubtful or history.reread else history

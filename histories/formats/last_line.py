@@ -45,6 +45,8 @@ class OpenLine(Struct, frozen=True):
     number: int
     damage: str = ""
     """The sign that the line is truncated, or "" if it may be whole."""
+    last_word: str = ""
+    """Its last field, if that is a single word and no further field can be missing."""
 
 
 def open_line(data: bytes) -> OpenLine | None:
@@ -69,7 +71,8 @@ def open_line(data: bytes) -> OpenLine | None:
     record_start = _record_start(data, start)
     if record_start == start and _ends_like(line, earlier):  # A record of YAML may lack further lines.
         return None
-    return OpenLine(record_start, data.count(b"\n") + 1, _missing_fields(line, earlier) or _early_end(data, start))
+    damage = _missing_fields(line, earlier) or _early_end(data, start)
+    return OpenLine(record_start, data.count(b"\n") + 1, damage, _last_word(line, earlier))
 
 
 def whole_fields(data: bytes, line: OpenLine) -> Record:
@@ -163,9 +166,20 @@ def _ends_like(line: bytes, earlier: list[bytes]) -> bool:
     return all(ends_there) if alike else b"=" not in outline  # Another operation may have other pairs.
 
 
+def _count_delimiters(line: bytes) -> int:
+    return sum(mark in _DELIMITERS for mark in _outline(line))
+
+
+def _last_word(line: bytes, earlier: list[bytes]) -> str:
+    word = re.search(rb"(?:[,;|=\t]|:\w+ ) *([\w.+-]+)\Z", line[-200:])
+    # In Jepsen's logs, only unsuccessful operations have a further field.
+    has_all_fields = b":ok" in line or _count_delimiters(line) >= max(map(_count_delimiters, earlier))
+    return word[1].decode() if word and has_all_fields else ""
+
+
 def _missing_fields(line: bytes, earlier: list[bytes]) -> str:
     """Describe the damage if the line has fewer fields than all earlier ones."""
-    count, *counts = (sum(mark in _DELIMITERS for mark in _outline(each)) for each in (line, *earlier))
+    count, *counts = map(_count_delimiters, (line, *earlier))
     missing = min(counts) - count
     is_sure = missing > 1 or (missing == 1 and len(earlier) >= _MANY_LINES)
     return f"it lacks {missing} field{'s' * (missing > 1)}" if is_sure else ""

@@ -40,8 +40,6 @@ _IF_COMPLETE: Final = "if the file is complete, end it with a line break"
 _MAX_COMPLETIONS: Final = 30
 _COPYING: Final = words("register cas-register kv queue unordered-queue stack priority-queue")
 """The models whose operations, except for `append`, return only values that were written."""
-_UNUSED_ENDING: Final = "9"
-"""Stands for each completion that gives a word which the file lacks, such as another key or a later time."""
 
 
 def confirmed_results(
@@ -93,7 +91,8 @@ def _is_always_invalid(
     endings = {word.removeprefix(line.last_word) for word in possible if word.startswith(line.last_word)} - {""}
     if len(endings) > _MAX_COMPLETIONS:
         return False
-    unused = _UNUSED_ENDING * (1 + max(map(len, endings), default=0))
+    # This stands for all other endings. It gives a value or a key that the file lacks, or a time after all others.
+    unused = "9" * (1 + max(map(len, (*endings, str(history.span[1] // history.labels.unit)))))
     completions: list[Options] = [{WITH_ENDING: unused, ("answers", line.last_word + unused): "value"}]
     completions += [{WITH_ENDING: ending} for ending in sorted(endings)]
 

@@ -73,8 +73,7 @@ def response_ambiguities(
 ) -> Iterator[Ambiguity]:
     """Yield an ambiguity for each update with unchecked responses. A `Recorder` examines its own."""
     mapping = history.reading or FieldMapping()
-    # In an event log, a completion repeats the arguments. Different ones may be those that the system applied.
-    repeats_arguments = mapping.format in _EVENT_FORMATS or bool(mapping.invocations and "value" in mapping.fields)
+    repeats_arguments = _repeats_arguments(mapping)
     if history.source.is_literal or not (grade == "valid" or (grade == "invalid" and repeats_arguments)):
         return
     for kind in sorted(functions(history).intersection(_ignored_functions(choice))):
@@ -102,6 +101,11 @@ def response_ambiguities(
         yield Ambiguity(f"what responses such as `{undeclared[0]} → {example}` are", choices, _OTHER_RESULTS)
 
 
+def _repeats_arguments(mapping: FieldMapping) -> bool:
+    """Return whether completions repeat their arguments. Different ones may be those that the system applied."""
+    return mapping.format in _EVENT_FORMATS or bool(mapping.invocations and "value" in mapping.fields)
+
+
 def _may_be_exchange(f: str, mapping: FieldMapping) -> bool:
     """Return whether the reader asks if `f` returns previous values, so that its responses are checked as such."""
     return any({("f", f): "exchange"} in each.choices.values() for each in mapping.questions)
@@ -122,7 +126,8 @@ def _unchecked_responses(history: History, kind: str, mapping: FieldMapping, nam
     is_constant = len(rows) > 1 and len({*map(repr, all_responses)}) == 1
     if is_constant and all_responses[0] not in listed_inputs(history, {kind, "write", "put"}):
         return []
-    is_exception = len(cells) > 1 and cells.count(0) == len(cells) - 1  # All other responses are null.
+    # One 0 or 1 is no code where the other responses are null, or where the input was expected.
+    is_exception = cells.count(0) == len(cells) - 1 and (len(cells) > 1 or _repeats_arguments(mapping))
     tokens = {token for f in names for token in mapping.answers.get(f, ())}
 
     def is_acknowledgement(response: Value) -> bool:

@@ -217,6 +217,16 @@ def test_a_last_line_is_a_violation_if_every_completion_is_one(check, name, call
     assert check(FORMATS[name](rows).rstrip()).grade == grade
 
 
+def test_a_last_line_may_lack_its_error(check):
+    text = "client,start,end,op,value,error\n0,1,2,write,10,\n1,3,4,read,5"
+    assert check(text).grade == "unknown"
+
+
+def test_a_last_line_may_have_a_much_later_end(check):
+    text = "client,op,value,start,end\n0,write,1,1,2\n1,read,1,500,600\n0,write,2,3,7"
+    assert check(text).grade == "unknown"
+
+
 def test_a_last_line_may_have_read_a_lost_write_if_reads_precede_their_writes(check):
     rows = [row(1, "read", 11, 101), row(0, "write", 11, 100) | {"end": 110}, row(1, "read", 5, 120)]
     assert check(FORMATS["value last"](rows).rstrip()).grade == "unknown"
