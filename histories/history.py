@@ -311,8 +311,8 @@ class History:
     def for_export(self) -> History:
         """Return a copy that is marked as unresolved if it would get another verdict without its file."""
         source, reading = self.source, self.reading or FieldMapping()
-        may_differ = reading.questions or reading.with_meaning(COUNT) or source.last_line or source.truncation
-        if source.unresolved or not (may_differ or source.unjudged):
+        is_incomplete = source.truncation or source.unjudged or (source.last_line and not source.last_line.is_ignored)
+        if source.unresolved or not (is_incomplete or reading.questions or reading.with_meaning(COUNT)):
             return self
         return self.with_source(unresolved=resolve("splitbrain.bench.checking.files.check:unresolved_reason")(self))
 
