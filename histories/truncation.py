@@ -2,7 +2,7 @@
 
 The rule is the same for every format. A line that is certainly whole counts (`formats/last_line.py`). A line that is
 visibly truncated, or that causes an error, is ignored with a warning. Any other line counts too, but the history can be
-read again `WITHOUT_LAST_LINE`, so that the check can tell whether its verdict depends on that line.
+read again `WITHOUT_LAST_LINE` or `WITH_ENDING`, so that the check can tell whether its verdict depends on that line.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -22,6 +22,8 @@ from .source import LastLine
 
 WITHOUT_LAST_LINE: Final = ("last line", "")
 """The option of `History.reread` that ignores a doubtful last line."""
+WITH_ENDING: Final = ("last line", "ending")
+"""The option of `History.reread` that completes the doubtful last line of a single file with this text."""
 
 type Contents = Mapping[str, bytes]
 """The text of each file of a history, by its path."""
@@ -63,6 +65,9 @@ class _Files(Struct, frozen=True):
         if WITHOUT_LAST_LINE in more:
             ignored = {**dict.fromkeys(self.lines, ""), **ignored}
         options = {key: value for key, value in {**options, **more}.items() if key != WITHOUT_LAST_LINE}
+        if WITH_ENDING in options:
+            ending = f"{options.pop(WITH_ENDING)}\n".encode()
+            return self.read({path: data + ending for path, data in self.contents.items()}, options)
         shortened = {path: self.contents[path][: self.lines[path].start] for path in ignored}
         history = self.read({**self.contents, **shortened}, options)
         if history.source.last_line and len(self.contents) == 1:  # The parser has found an unclosed record.
@@ -81,7 +86,8 @@ class _Files(Struct, frozen=True):
             fields, lines = partial(whole_fields, data, line), partial(_lines_before, path, data, line)
             history = with_lost_records(history, last_line, data, fields, len(self.contents), lines)
         if doubtful:
-            last_line = LastLine(self._location(doubtful[0]), is_ignored=False, is_doubtful=True)
+            word = self.lines[doubtful[0]].last_word if len(self.contents) == 1 else ""
+            last_line = LastLine(self._location(doubtful[0]), is_ignored=False, is_doubtful=True, last_word=word)
             history = history.with_source(last_line=last_line)
         return history.with_reader(partial(self.history, ignored, options)) if doubtful or history.reread else history
 

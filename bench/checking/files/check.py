@@ -3,6 +3,7 @@
 import os
 from collections import deque
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
@@ -95,6 +96,20 @@ def check_until_counterexample(source: str | History, options: CheckOptions, bud
             if checked.stage.next != COUNTEREXAMPLE_STAGE:
                 break
     return checked
+
+
+def unresolved_reason(history: History) -> str:
+    """Return why an exported copy of a loaded history must have no verdict, or "" if it gets the same one."""
+    exported = History.from_columns(history.columns, coarse=history.coarse, initial=history.initial)
+    with suppress(HistoryError, UsageError):
+        original = next(check_history(history, CheckOptions(), Budget()))
+        if original.alternatives:
+            return f"the original file is ambiguous. {original.sentence} check that file instead"
+        if original.grade == "unknown":
+            return f"the original file is inconclusive: {original.sentence}"
+        if original.grade == next(check_history(exported, CheckOptions(), Budget())).grade:
+            return ""
+    return "the verdict depends on how the original file is read: check that file instead"
 
 
 def chosen_model(model: object) -> Model | Checker | None:

@@ -13,7 +13,7 @@ from typing import Final
 from ...field_mapping import ALL, COUNT, Ambiguity, option_token
 from ..vocabulary import WRITE_OPS, stems, words
 from .hints import types
-from .response_index import ResponseIndex
+from .response_index import ResponseIndex, known_text_meaning
 
 _COUNT_LABELS: Final = {
     "add": "whether the element was new",
@@ -36,7 +36,8 @@ def counts_in_responses(index: ResponseIndex, f: str) -> None:
     subject = f"what the responses to {f} mean"
     wildcard = ("answers", f"{option_token(f)}:{ALL}")
     numbers = {response for response in index.responses[f] if isinstance(response, int)}
-    may_count = meaning is None and _may_count(index, f, numbers)
+    # `<all>` must not swallow a response that is neither a count nor a status.
+    may_count = meaning is None and _may_count(index, f, numbers) and not any(map(_is_data, index.responses[f]))
     if may_count and not any(builder.user_meaning(f, option_token(number)) for number in numbers):
         choices = {"only success": {wildcard: "ok"}, _COUNT_LABELS[kind]: {wildcard: COUNT}}
         builder.ambiguities[subject] = Ambiguity(subject, choices, only_adds=True)
@@ -47,10 +48,23 @@ def counts_in_responses(index: ResponseIndex, f: str) -> None:
         choices = {"only success": {wildcard: "ok"}, _COUNT_LABELS[kind]: {wildcard: COUNT, deleted_key: "1"}}
         builder.ambiguities[subject] = Ambiguity(subject, choices, only_adds=True)
 
-    if meaning in ("ok", COUNT):
+    if meaning in ("ok", "input", COUNT):
         builder.responses.setdefault(f, {})[ALL] = meaning
-        if meaning == COUNT or stems(f)[0] in _REDIS_COMMANDS or kind in ("append", "delete"):
+        if meaning != "ok" or stems(f)[0] in _REDIS_COMMANDS or kind in ("append", "delete"):
             index.responses[f] -= numbers  # Keep later rules from reading 0 as a failure.
+        if meaning == "input" or not may_count:  # The user has said that they are no previous values.
+            index.responses[f] = {each for each in index.responses[f] if _may_be_status(index, each)}
+
+
+def _may_be_status(index: ResponseIndex, response: object) -> bool:
+    return response in (None, 0, 1, -1) or (type(response) is str and not index.is_written(response))
+
+
+def _is_data(response: object) -> bool:
+    """Whether it is a list, a fraction, or a text such as `7` that no later rule takes for a status."""
+    if type(response) is str:
+        return any(map(str.isdecimal, response)) and " " not in response and not known_text_meaning(response)
+    return type(response) is float or (type(response) is tuple and bool(response))
 
 
 def _may_count(index: ResponseIndex, f: str, numbers: set[int]) -> bool:

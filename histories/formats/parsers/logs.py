@@ -40,19 +40,26 @@ PRINTED: Final = re.compile(rf"(?m)$|(?P<record>{printed.RECORD_START.pattern})"
 """
 
 _JOINED: Final = re.compile(
-    rf"(?:(?:\w+\s*=\s*)?(?:\w*[\[({{]\s*)+(?:\w+\s*(?:=>|:)\s*)?|(?=.*[,\[({{]\s*\n))[\w.:&]*\s*{printed.RECORD_START.pattern}"
+    rf"(?:(?:\w++\s*=\s*)?(?:\w*+[\[({{]\s*)+(?:\w+\s*(?:=>|:)\s*)?|(?=.*[,\[({{]\s*\n))[\w.:&]*\s*{printed.RECORD_START.pattern}"
 )
 """Matches the start of a text with several printed records per line, or with records that span lines."""
 
 _LIST: Final = re.compile(r"\[\s*[\w.:&]*\s*$")
 """Matches the opening of a list of records. The text before it describes the list, not its first record."""
 
+_CHARACTER: Final = r"(?:[^\s,;)\]}]|;(?![\w.-]+=))"
+_ARGUMENTS: Final = rf"(?:(?!(?<=\w)[(\[]){_CHARACTER})*+(?:\(\S*\)|\[\S*\]|{_CHARACTER})?"
+"""Matches up to the end of the brackets after a name, as in `Some(3)`. The search for that end reads the whole word, so
+it is made once for each type of bracket, and not at every position."""
+
 # Matches `name=value`. The value is quoted, bracketed, or a bare word such as `3` or `Some(3)`.
 _PAIR: Final = re.compile(
     r"""(?<![\w.-])([A-Za-z_][\w.-]*)=(?!>)("(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'"""
     r"""|\[(?:[^\[\]]|\[(?:[^\[\]]|\[[^\[\]]*\])*+\])*+\]+|\[[^\]]*\]+|\([^)]*\)|\{[^}]*\}|<[^<>]*>"""
-    r"""|(?:\w+(?:\(\S*\)|\[\S*\])|[^\s,;)\]}]|;(?![\w.-]+=))*)"""
+    rf"|(?:{_ARGUMENTS}){{2}}{_CHARACTER}*+)"
 )
+_SPACE_AFTER_VALUE: Final = re.compile(r"""(?<![\w:=])(\w++)[=:]([^\s,"'=:]++ +)(?=, | \w++:)""")
+"""Matches a name and an unquoted value that ends with a space, as in Java's `a=x , b=y` and Go's `a:x  b:y`."""
 _from_json: Final = json.JSONDecoder().raw_decode
 
 
@@ -105,6 +112,8 @@ def records(source: Source, text: str, notation: re.Pattern[str], first_line: in
             break
         if len(parsed) == 1 and notation is LOGGED:
             source.note_spellings(_PAIR.findall(text, offset, end), parsed[0])  # `1.10` may differ from `1.1`.
+        if len(parsed) == 1:
+            source.note_spaces(_SPACE_AFTER_VALUE.findall(text, offset, end), parsed[0])
         yield from parsed
         if not parsed and (not offset or text[offset - 1] == "\n") and re.search(r"[\w\0]", text[offset:end]):
             skipped_lines.append(source.number)
