@@ -193,6 +193,10 @@ class Runner:
         return promises_recovery and not self._incidents.lost_hosts and self._recovery.first_failure() is not None
 
     @property
+    def has_unexplained_exit(self) -> bool:
+        return any(crash.is_exit and not crash.excuse for crash in self._incidents.crashes)
+
+    @property
     def operations(self) -> int:
         """How many operations were invoked so far."""
         return self._pool.invoked_count

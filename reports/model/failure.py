@@ -14,6 +14,7 @@ So that these are equal across runs, `normalize_message` replaces a message's ru
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from itertools import takewhile
 from typing import Final, Literal, Protocol
 
 from splitbrain.checkers.models.stale_or_lost import LOST, STALE, UNDECIDED, VANISHED
@@ -150,14 +151,24 @@ def anomaly_of(run: Graded) -> str:
 
 
 def failures_of(run: Graded) -> Iterator[Failure]:
-    """Yield all failures: checker violations, then crashes, then broken invariants and checks, then liveness."""
+    """Yield all failures: checker violations, then crashes, then broken invariants and checks, then liveness.
+
+    A server's exit comes before a later violation, which it may have caused.
+    """
     record = run.record
     if record.grade not in ("invalid", "crashed"):
         return
     invalid = [verdict for verdict in run.verdicts if verdict.validity is Validity.INVALID]
-    for verdict in sorted(invalid, key=lambda verdict: not verdict.evidence):
-        yield _of_verdict(verdict, run.history, record.ended_at)
-    yield from inner_failures(record.crashes, record.findings)
+    invalid.sort(key=lambda verdict: not verdict.evidence)
+    violations = [_of_verdict(verdict, run.history, record.ended_at) for verdict in invalid]
+
+    def is_earlier_exit(failure: Failure) -> bool:
+        is_exit = isinstance(failure.source, Crash) and failure.source.is_exit
+        return is_exit and all(failure.time <= violation.time for violation in violations[:1])
+
+    inner = [*inner_failures(record.crashes, record.findings)]
+    earlier_exits = [*takewhile(is_earlier_exit, inner)]
+    yield from (*earlier_exits, *violations, *inner[len(earlier_exits) :])
     if record.liveness.is_violated:
         yield _of_liveness(record.liveness, record.ended_at)
 

@@ -116,7 +116,8 @@ def counterexample(record: RunRecord, violation: Violation, width: int) -> list[
     rows = [_without_message(row, violation) for row in summary.main_rows]
     lines = [*stuck_lines(summary), *table_lines(rows, record.started_at, width), *state_lines(summary, width)]
     lines += _unlisted_finding(record, violation, rows)
-    lines += raw_response_lines(record, is_brief=bool(rows))
+    if violation.kind != "crash":
+        lines += raw_response_lines(record, is_brief=bool(rows))
     # The table already shows such a violation. Others, such as a transaction cycle, also need their proof.
     is_about_one_value = bool(violation.allowed) or violation.key is not None
     if is_about_one_value and any(row.is_failure for row in rows):

@@ -4,9 +4,12 @@ The tenth write triggers the bug. With `last`, that is any read of the key `last
 """
 
 import os
+import pickle
+import socket
 import socketserver
 import sys
 import threading
+import time
 
 from uncaught_errors import BUGS, print_captured
 
@@ -25,6 +28,14 @@ def in_thread(function):
     thread.join()
 
 
+def read_from_closed_peer():
+    """Read a response long after the peer has closed the connection."""
+    with socket.create_server((address, 0)) as listener, socket.create_connection(listener.getsockname()) as link:
+        listener.accept()[0].close()
+        time.sleep(0.1)
+        pickle.loads(link.recv(100))
+
+
 def fail():
     if bug == "handler":
         charge()
@@ -32,6 +43,10 @@ def fail():
         in_thread(charge)
         if bug == "main":
             os._exit(1)
+    elif bug == "exit":
+        os._exit(3)
+    elif bug == "closed_peer":
+        in_thread(read_from_closed_peer)
     elif bug == "file":
         with open("db.log", "a") as log:
             log.write(f"lost entry {writes}\n")

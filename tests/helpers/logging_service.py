@@ -86,5 +86,7 @@ empty_input = declare("empty_input", lambda: in_task(BUGS["empty_input"]))
 closed_input = declare("closed_input", lambda: in_task(BUGS["empty_input"]), ClosingSession)
 unlogged = declare("unlogged", lambda: without_logging(BUGS["key_error"]))
 unpack = declare("unpack", lambda: in_task(BUGS["unpack"]))
-lost_connection = declare("lost_connection", lambda: [in_task(BUGS["lost_connection"]) for _ in range(2)])
+closed_connection = declare(
+    "closed_connection", lambda: [in_task(BUGS["lost_connection"]) for _ in range(2)], ClosingSession
+)
 framework = declare("framework", lambda: print_captured("frameworks/uvicorn0.59-bug"))

@@ -1,7 +1,9 @@
 """Bugs that end a thread or a task, for logging_server.py and logging_service.py."""
 
+import errno
 import json
 import os
+import pickle
 import sys
 
 
@@ -40,13 +42,29 @@ def empty_input():
     json.loads("")
 
 
+def empty_file():
+    with open(os.devnull, "rb") as file:
+        pickle.load(file)
+
+
+def full_disk():
+    raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+
+
+def closed_pool():
+    raise RuntimeError("cannot schedule new futures after shutdown")
+
+
 def lost_connection():
     raise ConnectionResetError
 
 
 BUGS = {
     bug.__name__: bug
-    for bug in (key_error, torn_file, unpack, lock_timeout, bad_descriptor, empty_input, lost_connection)
+    for bug in (
+        *(key_error, torn_file, unpack, lock_timeout, bad_descriptor),
+        *(empty_input, empty_file, full_disk, closed_pool, lost_connection),
+    )
 }
 
 

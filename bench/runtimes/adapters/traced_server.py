@@ -18,6 +18,7 @@ from splitbrain.systems.database import Adapter, Site
 from splitbrain.systems.stores.adapter import is_sans_io
 
 from ..assertions.files import AssertionFiles
+from ..crashes.connection_loss import ConnectionLoss
 from ..processes.clients.launcher import Caller
 from ..tracer.changes import SyncScope
 from ..tracer.disk import TracedDisk
@@ -124,6 +125,11 @@ class TracedServer(Server):
 
     def settle(self) -> None:
         """Do nothing: its processes run only in time slices."""
+
+    def connection_loss(self) -> ConnectionLoss:
+        if self.log_stop_offset is not None:  # Its processes also close their pipes and Unix sockets, which are real.
+            return ConnectionLoss.CURRENT
+        return self._relay.connection_loss(self.name)
 
     def listens_at(self) -> list[str]:
         """Return its endpoints. `localhost_ports` are reachable at its address even if bound to loopback."""

@@ -27,7 +27,8 @@ def watch_logs(backend: Backend, servers: Iterable[Server], injector: FaultInjec
     )
     for server in servers:
         directory = backend.workspace.path / server.name
-        watcher.watch(server, _patterns_of(server, config), directory, partial(_may_exit, server))
+        patterns = _patterns_of(server, config)
+        watcher.watch(server, patterns, directory, partial(_may_exit, server), server.connection_loss)
         server.on_write = partial(watcher.read, server.name)
         server.on_abort = partial(watcher.record_abort, server.name)
     return watcher

@@ -12,10 +12,14 @@ from typing import Final
 class ErrorKind(IntEnum):
     """A higher kind is more likely to be a bug."""
 
+    SOCKET_TIMEOUT = auto()
+    """A wait for a socket has timed out, which an idle peer can cause."""
     CONNECTION = auto()
     """By its class, status or message, a connection has failed."""
     DISK = auto()
     """The disk is full or failing."""
+    CANCELLATION = auto()
+    """The program has canceled its own task or thread."""
     SHUTDOWN = auto()
     """A shutdown has interrupted the thread."""
     END_OF_INPUT = auto()
@@ -48,24 +52,29 @@ _CONNECTION_CLASS: Final = re.compile(
     r"(Connect(ion)?|Socket|Network|Transport|SSL|Channel|Stream)"
     r"(Reset|Refused|Aborted|Closed|Lost|Failure|Error|Exception)|Closed\w*(Exception|Error)|AsynchronousClose"
     r"|BrokenPipe|Disconnect|AutoReconnect|NoRouteToHost|Unreachable|UnknownHost|gaierror|URLError|ClientConnector"
-    r"|(Connect(ion)?|Socket|Read|Write|Pool)Timeout|InterruptedIO|AdminShutdown|ChunkedEncoding"
+    r"|(Connect(ion)?|Pool)Timeout|InterruptedIO|AdminShutdown|ChunkedEncoding"
     r"|^(RemoteProtocolError|ClientPayloadError|ClientOSError|IncompleteRead(Error)?|BadStatusLine)$"
 )
 _CONNECTION_MESSAGE: Final = re.compile(
     r"connection (reset|refused|aborted|timed out|is closed|is lost|failed|terminated)|closed the connection"
-    r"|broken pipe|no route to host|network is unreachable|endpoint is not connected|i/o timeout|connect call failed"
+    r"|broken pipe|no route to host|network is unreachable|endpoint is not connected|connect call failed"
     r"|closed network connection|context (canceled|deadline exceeded)|stream closed|lost connection to"
     r"|StatusCode\.(UNAVAILABLE|DEADLINE_EXCEEDED)|StatusRuntimeException: (UNAVAILABLE|DEADLINE_EXCEEDED)"
-    r"|kind: (Connection\w+|BrokenPipe|NotConnected|TimedOut|WouldBlock|\w+Unreachable)|Elapsed\(\(\)\)"
+    r"|kind: (Connection\w+|BrokenPipe|NotConnected|\w+Unreachable)"
     r"|Kind\((Connection\w+|BrokenPipe|TimedOut)\)|^http(x|core)\.(Read|Write)Error"
     r"|\bE(CONN(REFUSED|RESET|ABORTED)|PIPE|TIMEDOUT|HOSTUNREACH)\b|socket hang up|request aborted",
     re.IGNORECASE,
 )
+_SOCKET_TIMEOUT: Final = re.compile(
+    r"(Socket|Read|Write)Timeout|i/o timeout|^(TimeoutError|socket\.timeout): timed out$"
+    r"|kind: (TimedOut|WouldBlock)|Elapsed\(\(\)\)"
+)
+_SOCKET_WAIT: Final = re.compile(r"asyncio/(streams|selector_events)\.py|\.recv\w*\(")
 _TIMEOUT_CLASS: Final = re.compile(r"Timeout(Error|Exception)|^timeout$")
 _SOCKET_CALL: Final = re.compile(r"socket\.py|\.(accept|recv(from|msg)?(_into)?|send(all|to|msg)?|getpeername)\(")
 _POSSIBLE_SOCKET_CALL: Final = re.compile(r"\.(recv|send)\w*\(")
 _DISK_MESSAGE: Final = re.compile(r"input/output error|no space left on device", re.IGNORECASE)
-_SHUTDOWN_CLASS: Final = re.compile(r"KeyboardInterrupt|SystemExit|GeneratorExit|CancelledError|InterruptedException")
+_CANCELLATION_CLASS: Final = re.compile(r"SystemExit|GeneratorExit|CancelledError|InterruptedException")
 _SHUTDOWN_MESSAGE: Final = re.compile(
     r"after (interpreter )?shutdown|at interpreter shutdown|Event loop is closed|Executor@\w+\[(Shutting|Terminated)",
     re.IGNORECASE,
@@ -95,11 +104,16 @@ def kind_of(error: str, *, error_class: str = "", code: str = "", is_raised_by_p
         return ErrorKind.CONNECTION
     if _PROGRAMMING_CLASS.fullmatch(name) or _GO_PROGRAMMING_ERROR.match(error):
         return ErrorKind.PROGRAMMING
+    # `asyncio.wait_for` cancels the read that has timed out, and makes that the cause of its TimeoutError.
+    if _SOCKET_TIMEOUT.search(error) or (name in ("TimeoutError", "CancelledError") and _SOCKET_WAIT.search(code)):
+        return ErrorKind.SOCKET_TIMEOUT
     if _CONNECTION_CLASS.search(name) or _CONNECTION_MESSAGE.search(error):
         return ErrorKind.CONNECTION
     if _DISK_MESSAGE.search(error):
         return ErrorKind.DISK
-    if _SHUTDOWN_CLASS.fullmatch(name) or _SHUTDOWN_MESSAGE.search(error):
+    if _CANCELLATION_CLASS.fullmatch(name):
+        return ErrorKind.CANCELLATION
+    if name == "KeyboardInterrupt" or _SHUTDOWN_MESSAGE.search(error):
         return ErrorKind.SHUTDOWN
     if _TIMEOUT_CLASS.search(name):
         return ErrorKind.STALLED_CALL if is_raised_by_program else ErrorKind.CONNECTION

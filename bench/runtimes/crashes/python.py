@@ -19,8 +19,9 @@ HEADER: Final = re.compile(
     r"""|[^"']{1,200}?Exception in thread Thread-\d+(?: \(\S+\))?:$"""  # after another thread's unfinished line
 )
 ASYNCIO_HEADER: Final = re.compile(
-    r"""[^"']{0,200}?(?:(?:Task|(?P<future>Future)) exception was never retrieved$|Exception in callback \S"""
-    r"|Unhandled exception in client_connected_cb$|Fatal error: protocol\.\w+\(\) call failed\.$)"
+    r"""[^"']{0,200}?(?:(?:Task|_GatheringFuture|(?P<future>Future)) exception was never retrieved$"""
+    r"|Exception in callback \S|Unhandled exception in client_connected_cb$"
+    r"|Fatal error: protocol\.\w+\(\) call failed\.$)"
 )
 """These go through `logging`, which may put a time or a level first."""
 FRAMEWORK_HEADER: Final = re.compile(
@@ -113,9 +114,14 @@ def parse_framework(header: re.Match[str], lines: Sequence[str]) -> Report | Non
 
 
 def parse_asyncio(header: re.Match[str], lines: Sequence[str]) -> Report | None:
-    """The program itself may have failed a future whose waiter is gone, so that error may be a handled one."""
     report = parse(header, lines) if lines and lines[0].startswith(_ASYNCIO_CONTEXT) else None
-    return replace(report, catcher=Catcher.UNKNOWN) if report and header["future"] else report
+    return with_catcher_of_future(report) if report and header["future"] else report
+
+
+def with_catcher_of_future(report: Report) -> Report:
+    """The program itself may have failed a future whose waiter is gone, unless a thread pool caught the exception."""
+    is_pool_job = any(stack.frames[-1].path.endswith("concurrent/futures/thread.py") for stack in report.stacks)
+    return report if is_pool_job else replace(report, catcher=Catcher.UNKNOWN)
 
 
 def _report(chain: Sequence[_Raised]) -> Report | None:

@@ -24,6 +24,14 @@ class Programs(Protocol):
         """Return a watcher of the next run's nodes. `options` are those of `-o`."""
         ...
 
+    def has_dying_task(self) -> bool:
+        """Return whether a task has failed, and its server must still retrieve the exception."""
+        ...
+
+    def record_deaths(self) -> None:
+        """Pass the exceptions that were never retrieved to the watcher."""
+        ...
+
     def is_own(self, filename: str) -> bool:
         """Return whether the file belongs to the program rather than to a library."""
         ...

@@ -13,11 +13,12 @@ import sys
 import weakref
 from asyncio import BaseEventLoop
 from asyncio.sslproto import SSLProtocol
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from types import FrameType
 from typing import Any, Final
 
+from .failed_tasks import FailedTask, cancel_unless_dead, current_creator
 from .machine.machine import Machine, PowerCut, here
 from .machine.unsupported import unsupported_error
 from .network.names import look_up
@@ -31,6 +32,10 @@ REAL_RUN_FOREVER: Final = BaseEventLoop.run_forever
 REAL_SET_RUNNING_LOOP: Final = asyncio._set_running_loop
 REAL_SET_ASYNCGEN_HOOKS: Final = sys.set_asyncgen_hooks
 REAL_CREATE_TASK: Final = BaseEventLoop.create_task
+REAL_RUN_IN_EXECUTOR: Final = BaseEventLoop.run_in_executor
+GATHERING_FUTURE: Final[Any] = vars(asyncio.tasks)["_GatheringFuture"]
+"""The class of the result of `asyncio.gather`, which takes over the exceptions of its tasks."""
+REAL_GATHERING_INIT: Final = GATHERING_FUTURE.__init__
 REAL_EXCEPTION_HANDLER: Final = BaseEventLoop.default_exception_handler
 
 
@@ -39,6 +44,28 @@ def _new_loop(machine: Machine, loop: Any, selector: Any = None) -> None:
     if type(loop).time is BaseEventLoop.time:  # Respect a subclass's own clock.
         loop.time = machine.scheduler.time
     machine.loops[loop] = loop._selector
+    loop.call_soon = _calling_observers_at_once(loop.call_soon)
+
+
+class _Observer:
+    """A done callback that reports a failure to the machine."""
+
+    def __init__(self, machine: Machine) -> None:
+        self._machine = machine
+        self._creator = current_creator()
+
+    def __call__(self, future: Any) -> None:
+        if future._exception is not None and not self._machine.dead:
+            self._machine.on_failed_task(FailedTask(future, self._creator))
+
+
+def _calling_observers_at_once(call_soon: Callable[..., Any]) -> Callable[..., Any]:
+    """A scheduled observer would add an iteration to the loop, and keep its task alive until then."""
+
+    def replacement(callback: Any, *args: Any, context: Any = None) -> Any:
+        return callback(*args) if type(callback) is _Observer else call_soon(callback, *args, context=context)
+
+    return replacement
 
 
 def _run(machine: Machine, loop: Any) -> None:
@@ -79,7 +106,19 @@ def _new_task(machine: Machine, loop: Any, coro: Any, *, name: Any = None, **opt
         task = REAL_CREATE_TASK(loop, coro, **options)
         task.set_name(f"Task-{next(machine.task_numbers)}")
     machine.first_task = machine.first_task or weakref.ref(task)
+    task.add_done_callback(_Observer(machine))
     return task
+
+
+def _new_gathering(machine: Machine, future: Any, *args: Any, **options: Any) -> None:
+    REAL_GATHERING_INIT(future, *args, **options)
+    future.add_done_callback(_Observer(machine))
+
+
+def _run_in_executor(machine: Machine, loop: Any, executor: Any, func: Any, *args: Any) -> Any:
+    future = REAL_RUN_IN_EXECUTOR(loop, executor, func, *args)
+    future.add_done_callback(_Observer(machine))
+    return future
 
 
 def _log_error(machine: Machine, loop: Any, context: dict[str, Any]) -> None:
@@ -154,9 +193,10 @@ class _CountingEof:
         self._buffer = buffer
 
     def __bool__(self) -> bool:
-        if not self._buffer and here.machine is not None:
-            # A loop that ignores EOF never yields. The scheduler blocks it after too many reads.
-            here.machine.scheduler.count_eof_read()
+        if (machine := here.machine) is not None:
+            machine.network.note_loss()
+            if not self._buffer:  # A loop that ignores EOF never yields. The scheduler blocks it after too many reads.
+                machine.scheduler.count_eof_read()
         return True
 
 
@@ -188,6 +228,9 @@ METHODS: Final[dict[tuple[Any, str], Any]] = {
     (SELECTOR_LOOP, "close"): _close,
     (BaseEventLoop, "run_forever"): _run,
     (BaseEventLoop, "create_task"): _new_task,
+    (BaseEventLoop, "run_in_executor"): _run_in_executor,
+    (asyncio.Task, "cancel"): lambda machine, task, msg=None: cancel_unless_dead(task, msg),
+    (GATHERING_FUTURE, "__init__"): _new_gathering,
     (BaseEventLoop, "default_exception_handler"): _log_error,
     (BaseEventLoop, "getaddrinfo"): _look_up,
     (asyncio.StreamReader, "feed_eof"): _feed_eof,

@@ -16,8 +16,11 @@ import socket
 import sys
 import threading
 import time
-from collections.abc import Callable, Mapping
+import traceback
+import weakref
+from collections.abc import Callable, Hashable, Mapping
 from contextlib import suppress
+from functools import partial
 from inspect import iscoroutine
 from pathlib import Path
 from typing import Any, Final
@@ -26,8 +29,10 @@ import msgspec
 
 from splitbrain.support.standard_output import ignore_output_errors
 
+from .failed_tasks import MIN_WAIT_SECONDS, UNRETRIEVED, FailedTask, cancel_unless_dead, current_creator
 from .import_path import ImportPath
 from .machine.addresses import LOCAL_HOSTS, WILDCARD_HOSTS
+from .machine.attributes import set_attribute
 
 REAL_LOOKUPS: Final = {name: vars(socket)[name] for name in ("getaddrinfo", "gethostbyname", "gethostbyname_ex")}
 REAL_RECVFROM: Final = socket.socket.recvfrom
@@ -135,11 +140,39 @@ def _share_address(sock: socket.socket) -> None:
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
 
 
+def log_abandoned_tasks() -> None:
+    """Log a task that has died of a bug as asyncio would, without waiting for it to be garbage-collected."""
+    create_task = asyncio.BaseEventLoop.create_task
+    handled: set[Hashable] = set()
+
+    def create_observed_task(loop: Any, coro: Any, **options: Any) -> Any:
+        task = create_task(loop, coro, **options)
+        task.add_done_callback(partial(observe, current_creator()))
+        return task
+
+    def observe(creator: weakref.ref[Any] | None, task: Any) -> None:
+        if task._log_traceback:
+            check(task.get_loop(), FailedTask(task, creator))
+
+    def check(loop: Any, task: FailedTask) -> None:
+        if task.error is None or task.key in handled:
+            handled.add(task.key)
+        elif task.is_abandoned(loop.time()):
+            lines = traceback.format_exception(task.error)
+            sys.stderr.write("".join((f"{UNRETRIEVED}\nfuture: <Task finished>\n", *lines)))
+        elif task.is_bug:
+            loop.call_later(MIN_WAIT_SECONDS, check, loop, task)
+
+    set_attribute(asyncio.BaseEventLoop, "create_task", create_observed_task)
+    set_attribute(asyncio.Task, "cancel", cancel_unless_dead)
+
+
 def main() -> None:
     """Run the server."""
     ignore_output_errors()  # A full log disk must not make the service fail.
     server = msgspec.json.decode(sys.argv.pop(), type=Server)
     assume_identity(server)
+    log_abandoned_tasks()
     run = server.main.load()
     if server.leads is not None:
         marker = leader_marker(server.directory)

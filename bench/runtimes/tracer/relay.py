@@ -24,6 +24,7 @@ from splitbrain.nemesis.fault import Fault
 from splitbrain.reports.traffic.transfer import Disconnect, Transfer
 from splitbrain.systems.random_streams import stream
 
+from ..crashes.connection_loss import ConnectionLoss
 from .capture import PacketCapture
 from .contacts import Contacts, Route
 from .icmp import port_unreachable
@@ -88,6 +89,8 @@ class Relay:
         self._senders: dict[tuple[bytes, bytes], int] = {}
         """The machine of each socket that has sent a datagram. A worker may have the address of a server."""
         self._without_power: set[str] = set()
+        self._refused_senders: set[str] = set()
+        """The nodes that have sent a datagram to a closed port."""
         self._localhost_owners: dict[bytes, str] = {}  # nodes by packed port
 
         self.contacts = Contacts(
@@ -129,6 +132,12 @@ class Relay:
     def packet_counts(self) -> Counter[tuple[str, str]]:
         """Count the packets that have arrived, by sender and receiver."""
         return Counter({link: self._loop.count_packets(wire.number) for link, wire in self._wires.copy().items()})
+
+    def connection_loss(self, node: str) -> ConnectionLoss:
+        """Return how the node's connections have ended. A refused datagram or an unknown host is an earlier failure."""
+        loss = ConnectionLoss(self._loop.connection_loss(self._machines[node].number))
+        has_unknown_host = self.name_server is not None and node in self.name_server.unknown
+        return max(loss, ConnectionLoss.EARLIER) if has_unknown_host or node in self._refused_senders else loss
 
     def route_localhost(self, port: int, node: str) -> None:
         """Route `localhost:port` on every node to this node, over the simulated network."""
@@ -280,6 +289,7 @@ class Relay:
                 # The receiving socket may belong to a worker at the server's address.
                 self._loop.wake(self._senders.get((self._addresses[dst], handover.port), machine))
             else:
+                self._refused_senders.add(src)
                 error = port_unreachable(packet)
                 self._wire(dst, src).send_datagram(error, self._timers.now, partial(report, error))
 

@@ -20,6 +20,7 @@ from typing import Any, Final, Protocol
 from splitbrain.systems.node import Context
 from splitbrain.systems.temporary import TemporaryDirectory
 
+from ..failed_tasks import FailedTask
 from .addresses import Addresses
 from .assertion_file import AssertionFile
 from .interpreter import Interpreter
@@ -142,6 +143,10 @@ class Machine:
         """Receives each line of its output."""
         self.on_exception: Callable[[str, BaseException], None] = lambda message, error: None
         """Receives each exception that asyncio only logs, with asyncio's message."""
+        self.on_failed_task: Callable[[FailedTask], None] = lambda task: None
+        """Receives each task at the moment that it fails."""
+        self.failed_jobs: list[Any] = []
+        """The futures of thread pool jobs that have died of a bug. Nothing is logged when these are freed."""
         self.imports: set[str] = set()
         """The names of the modules that its code has imported."""
         self._partial_line = ""

@@ -162,6 +162,7 @@ class Endpoint:
     def fail(self, number: int) -> None:
         """Set the pending error, and wake all waiters."""
         self.error = number
+        self.network.note_loss()
         self.set_ready(BOTH)
 
     def take_error(self) -> int:
@@ -279,6 +280,7 @@ class Stream(Endpoint):
             if not self._read_closed:
                 self.check()
             if self._read_closed or self._disconnected:
+                self.network.note_loss()
                 self.network.machine.scheduler.count_eof_read()  # Detects a loop that ignores EOF.
                 return b""
             if self.transmit is None:
@@ -322,6 +324,7 @@ class Stream(Endpoint):
             self.check()
             if self.connecting:
                 raise os_error(EAGAIN)
+            self.network.note_loss()
             raise os_error(EPIPE)
 
         room = WINDOW_BYTES - self._in_flight
@@ -444,6 +447,7 @@ class Stream(Endpoint):
             error = 0  # The peer closed normally.
         else:
             error = EPIPE
+        self.network.has_broken_connection |= error in (ECONNRESET, EPIPE)
         self.connecting = self._writable = False
         self._write_closed = self._disconnected = True
         self.network.forget(self)

@@ -20,9 +20,11 @@ from operator import index
 from socket import AF_INET6, AF_UNIX, IPPROTO_IPV6, IPV6_V6ONLY, SO_REUSEADDR, SO_REUSEPORT, SOCK_DGRAM, SOCK_STREAM
 from typing import Any, Final, TypeGuard
 
+from splitbrain.support.units import MILLISECOND
 from splitbrain.systems.node import Message
 from splitbrain.systems.services.segments import Datagram, Segment, Syn, SynAck, Unreachable, refusal
 
+from ...crashes.connection_loss import ConnectionLoss
 from ..machine.addresses import LOCAL_HOSTS, WILDCARD_HOSTS, parse_ip
 from ..machine.machine import Machine
 from ..machine.paths import require_writable
@@ -33,6 +35,8 @@ FIRST_EPHEMERAL_PORT: Final = 32768
 """The first port of the ephemeral range."""
 LOOPBACK: Final = "127.0.0.1"
 ANY_ADDRESS: Final = "0.0.0.0"
+REACTION_TIME_NS: Final = 50 * MILLISECOND
+"""The longest time from the end of a connection to the error that it causes. It allows for several stalls."""
 
 Address = tuple[str, int]
 """(host, port). The host is an IPv4 address, regardless of the socket's family."""
@@ -60,10 +64,22 @@ class Network:
         """The nodes whose connections or datagrams have reached a socket."""
         self.misaddressed: Callable[[str], None] = lambda _: None
         """Called when a connection or datagram fails because the program used the loopback address."""
-        self.on_connection_end: Callable[[], None] = lambda: None
-        """Called when either side closes or resets a connection to another node."""
+        self.has_broken_connection = False
+        """Whether a connection was reset."""
+        self.last_loss: int | None = None
+        """When a socket last failed, or the program last read the end of a stream, on the machine's clock."""
         self.default_timeout: float | None = None
         """The timeout of new sockets in seconds."""
+
+    @property
+    def loss(self) -> ConnectionLoss:
+        is_recent = self.last_loss is not None and self.machine.clock - self.last_loss < REACTION_TIME_NS
+        if is_recent or self.has_broken_connection:
+            return ConnectionLoss.CURRENT
+        return ConnectionLoss.NONE if self.last_loss is None else ConnectionLoss.EARLIER
+
+    def note_loss(self) -> None:
+        self.last_loss = self.machine.clock
 
     # Files
 
@@ -156,8 +172,7 @@ class Network:
 
     def forget(self, stream: Stream) -> None:
         """Remove a stream from this node's connection table."""
-        if self.connections.pop(stream.name, None) is not None:
-            self.on_connection_end()
+        self.connections.pop(stream.name, None)
 
     def _free_port(self, kind: int) -> int:
         while True:
@@ -225,6 +240,7 @@ class Network:
     def _connect_unix(self, stream: Stream, address: Any) -> None:
         listener = self._paths.get(_unix_key(_unix_name(address)))
         if not _listens(listener):
+            self.note_loss()
             raise os_error(ECONNREFUSED)
         stream.remote = address
         self._connect_locally(stream, listener, "")

@@ -11,11 +11,13 @@ import _thread
 import queue
 import threading
 from collections.abc import Callable
-from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
+from concurrent.futures import Future, ProcessPoolExecutor, ThreadPoolExecutor
+from functools import partial
 from multiprocessing import get_context, synchronize
 from types import ModuleType
 from typing import Any, Final
 
+from ..failed_tasks import FailedTask, is_programming_error
 from ..machine.machine import Machine, outside
 from ..machine.unsupported import rejecting
 
@@ -95,7 +97,37 @@ def _submit(machine: Machine, pool: Any, /, *args: Any, **kwargs: Any) -> Any:
     if pool not in machine.pools:
         setup = getattr(pool, "_initializer", None), getattr(pool, "_initargs", ())
         machine.pools[pool] = ThreadPoolExecutor(pool._max_workers, "", *setup)
-    return REAL_SUBMIT(machine.pools[pool], *args, **kwargs)
+    job = REAL_SUBMIT(machine.pools[pool], *args, **kwargs)
+    job.__class__ = _Job
+    job.add_done_callback(partial(_observe_job, machine))
+    return job
+
+
+def _retrieving(method: Callable[..., Any]) -> Callable[..., Any]:
+    def retrieve(job: _Job, *args: Any, **kwargs: Any) -> Any:
+        try:
+            return method(job, *args, **kwargs)
+        finally:
+            job._log_traceback = job._state != "FINISHED"  # `done` would acquire a lock, which takes time.
+            del job  # The exception's traceback has this frame.
+
+    return retrieve
+
+
+class _Job(Future[Any]):
+    """Like asyncio's futures, it has `_log_traceback` until its outcome is retrieved."""
+
+    _log_traceback = True
+    result = _retrieving(Future.result)
+    exception = _retrieving(Future.exception)
+    _get_snapshot = _retrieving(vars(Future)["_get_snapshot"])
+
+
+def _observe_job(machine: Machine, job: Any) -> None:
+    """Programs often ignore the failures of jobs, for example once a quorum has responded. So only bugs count."""
+    if job._exception is not None and is_programming_error(job._exception) and not machine.dead:
+        machine.failed_jobs.append(job)
+        machine.on_failed_task(FailedTask(job))
 
 
 def _shutdown(machine: Machine, pool: Any, *args: Any, **kwargs: Any) -> None:

@@ -109,6 +109,8 @@ class Loop:
         """Record that a packet for this end is permanently lost, so that the end accepts no later data."""
     def last_contact(self, machine: int, host: int, far_host: int, port: int, /) -> int:
         """When a connection of the machine from `host` to that port was last accepted or carried data; -1 if never."""
+    def connection_loss(self, machine: int, /) -> int:
+        """Return the value of the machine's `ConnectionLoss`."""
     def is_in_use(self, host: int, port: int, /) -> bool: ...
     def cut_power(self, host: int, /) -> None: ...
     def count_ends(self) -> int:

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from splitbrain.bench.runtimes.crashes.connection_loss import ConnectionLoss
 from splitbrain.bench.runtimes.crashes.error_kinds import ErrorKind, kind_of
 from splitbrain.bench.runtimes.crashes.explanation import Circumstances, ignore_reason
 from splitbrain.bench.runtimes.crashes.report import Report
@@ -95,6 +96,9 @@ def test_the_stack_trace_of_an_exiting_node_process_is_left_to_its_exit():
         ("asyncio.exceptions.IncompleteReadError: 0 bytes read on a total of 4", "", ErrorKind.CONNECTION),
         ("OSError: [Errno 28] No space left on device", "", ErrorKind.DISK),
         ("RuntimeError: cannot schedule new futures after shutdown", "", ErrorKind.SHUTDOWN),
+        ("TimeoutError: timed out", "", ErrorKind.SOCKET_TIMEOUT),
+        ("asyncio.exceptions.CancelledError", 'File "/lib/asyncio/streams.py"', ErrorKind.SOCKET_TIMEOUT),
+        ("asyncio.exceptions.CancelledError", "await queue.get()", ErrorKind.CANCELLATION),
         ("KeyboardInterrupt", "", ErrorKind.SHUTDOWN),
         ("OSError: [Errno 9] Bad file descriptor", "listener.accept()", ErrorKind.CONNECTION),
         ("OSError: [Errno 9] Bad file descriptor", "reporter.send_report()", ErrorKind.STALLED_CALL),
@@ -122,13 +126,13 @@ def test_kinds_of_errors(error, code, kind):
     ("kind", "circumstances", "is_ignored"),
     [
         (ErrorKind.END_OF_INPUT, QUIET, True),
-        (ErrorKind.END_OF_INPUT, DISTURBED._replace(has_ended_connection=False), False),
-        (ErrorKind.END_OF_INPUT, Circumstances(has_ended_connection=True), True),
-        (ErrorKind.TRUNCATED_INPUT, Circumstances(has_ended_connection=True), False),
+        (ErrorKind.END_OF_INPUT, DISTURBED._replace(connection_loss=ConnectionLoss.EARLIER), False),
+        (ErrorKind.END_OF_INPUT, Circumstances(connection_loss=ConnectionLoss.CURRENT), True),
+        (ErrorKind.TRUNCATED_INPUT, Circumstances(connection_loss=ConnectionLoss.CURRENT), False),
         (ErrorKind.TRUNCATED_INPUT, DISTURBED, True),
-        (ErrorKind.TRUNCATED_INPUT, DISTURBED._replace(has_ended_connection=False), False),
+        (ErrorKind.TRUNCATED_INPUT, DISTURBED._replace(connection_loss=ConnectionLoss.NONE), False),
         (ErrorKind.STALLED_CALL, QUIET, False),
-        (ErrorKind.STALLED_CALL, DISTURBED._replace(has_ended_connection=False), True),
+        (ErrorKind.STALLED_CALL, DISTURBED._replace(connection_loss=ConnectionLoss.NONE), True),
         (ErrorKind.TORN_JSON_FILE, DISTURBED, False),
         (ErrorKind.OTHER, DISTURBED, False),
     ],
@@ -136,6 +140,22 @@ def test_kinds_of_errors(error, code, kind):
 def test_an_ambiguous_error_needs_a_connection_that_can_have_broken(kind, circumstances, is_ignored):
     report = Report("uncaught exception", "error", error_kind=kind)
     assert ignore_reason(report, circumstances) == ("ambiguous" if is_ignored else None)
+
+
+@pytest.mark.parametrize(
+    ("kind", "cause", "reason"),
+    [
+        (ErrorKind.CONNECTION, {"connection_loss": ConnectionLoss.EARLIER}, "connection"),
+        (ErrorKind.CONNECTION, {"is_disturbed": True}, "connection"),
+        (ErrorKind.DISK, {"has_any_disk_errors": True}, "disk"),
+        (ErrorKind.SHUTDOWN, {"may_exit": True}, "shutdown"),
+    ],
+)
+def test_in_the_simulator_the_cause_that_an_error_names_must_have_occurred(kind, cause, reason):
+    report = Report("uncaught exception", "error", error_kind=kind)
+    simulated = Circumstances(connection_loss=ConnectionLoss.NONE)
+    reasons = [ignore_reason(report, each) for each in (simulated, simulated._replace(**cause), QUIET)]
+    assert reasons == [None, reason, reason]
 
 
 @pytest.mark.parametrize(

@@ -9,6 +9,7 @@ import pytest
 from splitbrain import Adapter, Http, UsageError, external, store
 from splitbrain.bench.runtimes.actions import Crashed
 from splitbrain.bench.runtimes.adapters.watched_logs import _patterns_of
+from splitbrain.bench.runtimes.crashes.connection_loss import ConnectionLoss
 from splitbrain.bench.runtimes.crashes.ignored_errors import MAX_REPORTS
 from splitbrain.bench.runtimes.crashes.watcher import SETTLE_NS, LogWatcher
 from splitbrain.nemesis.fault import Effect
@@ -37,7 +38,8 @@ class Server:
         self.watcher = LogWatcher(
             lambda: self.now, lambda _: self.ignore_reason, lambda: effects, is_simulated=True, framework=framework
         )
-        self.watcher.watch(self, log_patterns(fail_on_log, ignore_in_log), self.log.parent, lambda: self.may_exit)
+        patterns = log_patterns(fail_on_log, ignore_in_log)
+        self.watcher.watch(self, patterns, self.log.parent, lambda: self.may_exit, lambda: ConnectionLoss.CURRENT)
         return self.watcher
 
     def write(self, text: str, file: str = "n1.log", mode: str = "a") -> None:

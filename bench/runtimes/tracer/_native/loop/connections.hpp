@@ -8,6 +8,9 @@
 
 namespace bench {
 
+// The values of `ConnectionLoss` in ../../../crashes/connection_loss.py.
+enum class ConnectionLoss { none, earlier, current };
+
 class Connections : public Ends {
 public:
     using Ends::Ends;
@@ -73,12 +76,39 @@ public:
         return found == last_contacts_.end() ? -1 : found->second;
     }
 
+    // Whether a lost connection can explain an error that the machine's programs log now.
+    ConnectionLoss loss(const Machine& machine) {
+        const ConnectionEnds& ends = machine.connection_ends;
+        if (ends.has_broken || is_recent(ends.closed_at) || is_recent(ends.refused_at)) return ConnectionLoss::current;
+        for (End* end : open_ends()) {
+            if (end->machine != &machine || !end->is_established || end->has_sent_fin) continue;
+            // A program may read a FIN at any later time. An orphan was closed in the slice that has just ended.
+            if (end->has_received_fin || (end->is_orphan() && !is_serving(*end))) return ConnectionLoss::current;
+        }
+        return ends.refused_at ? ConnectionLoss::earlier : ConnectionLoss::none;
+    }
+
 private:
-    static constexpr Time syn_retry_delay = tracer::second;  // if the listener had a full backlog
+    static constexpr Time syn_retry_delay = tracer::second;      // if the listener had a full backlog
+    static constexpr Time reaction_time = tracer::second / 100;  // from the end of a connection to the logged error
 
     std::map<Route, Time> last_contacts_;
 
     Time now() const { return timers_.now(); }
+
+    bool is_recent(std::optional<Time> time) const { return time && now() - *time < reaction_time; }
+
+    // Whether a request has just arrived. Its handler closes the connection after any error, which explains nothing.
+    bool is_serving(const End& end) const { return !end.is_client && is_recent(end.last_arrival); }
+
+    // Record a FIN or RST that is about to reach the end's program.
+    void note_end(const End& end, PacketType type) {
+        if (!end.machine || end.is_orphan()) return;
+        ConnectionEnds& ends = end.machine->connection_ends;
+        (end.is_established ? ends.closed_at : ends.refused_at) = now();
+        bool is_peer_down = end.peer->machine && !end.peer->machine->is_up;
+        if (end.is_established && (type == PacketType::rst || is_peer_down)) ends.has_broken = true;
+    }
 
     void note_contact(const End& end) {
         const End& client = end.is_client ? end : *end.peer;
@@ -132,6 +162,8 @@ private:
     void read(End& end, Time sent_at) {
         ssize_t count = recv(*end.socket, buffer_.data(), buffer_.size(), 0);
         if (count < 0 && errno == EAGAIN) return;
+        if (count <= 0 && end.machine && (end.has_received_fin || !is_serving(end)))
+            end.machine->connection_ends.closed_at = sent_at;
         if (count < 0 && is_reset_errno()) return reset(end, sent_at);  // it has closed its socket with unread data
         size_t size = or_raise(count);  // 0 is EOF, which becomes a FIN, or an RST with a zero SO_LINGER
         if (!size && end.timeouts.options.resets_at_close && end.is_orphan()) return reset(end, sent_at);
@@ -216,6 +248,7 @@ private:
     void flush(End& end) {
         while (end.can_write()) {
             auto& [type, data] = end.receive_queue.front();
+            if (type != PacketType::data) note_end(end, type);
             if (type == PacketType::data) {
                 if (!write(end, data)) break;
             } else if (type == PacketType::fin) {
@@ -287,6 +320,7 @@ private:
         end.timeout_at = never;
         if (end.is_closed() || end.timeouts.due() > now()) return schedule_timeout(end);
         if (end.timeouts.should_abort(now())) {
+            note_end(end, PacketType::rst);
             report_error(end, ETIMEDOUT);
             drop_silently(end);
             send_control(end, PacketType::rst);

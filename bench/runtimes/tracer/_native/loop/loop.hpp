@@ -164,6 +164,7 @@ public:
         return connections_.last_contact({machine, host, {far_host, port}});
     }
 
+    int64_t connection_loss(int64_t machine) { return int64_t(connections_.loss(machines_[machine])); }
     bool is_in_use(uint32_t host, uint16_t port) { return connections_.is_in_use({host, port}); }
     void cut_power(uint32_t host) { connections_.cut_power(host); }
     int64_t count_ends() { return connections_.count(); }

@@ -31,6 +31,12 @@ struct Clock {
     }
 };
 
+// How a machine's connections have ended since its programs started. Times are the simulation's.
+struct ConnectionEnds {
+    bool has_broken = false;  // one was reset or timed out, or its peer was killed
+    std::optional<Time> closed_at, refused_at;
+};
+
 // Time fields are on the machine's clock.
 struct Machine {
     int64_t number;
@@ -51,6 +57,7 @@ struct Machine {
     std::optional<Time> wake_at;      // when its next slice is scheduled
     bool awaits_disk_event = false;   // its last slice ends at a disk event that is still in the future
     bool has_deferred_slice = false;  // a slice was deferred until that event
+    ConnectionEnds connection_ends;
 };
 
 class Machines {
@@ -73,6 +80,7 @@ public:
     // A program has been prepared, and begins after `start_delay`.
     void start(Machine& machine, Time start_delay) {
         machine.is_up = true;
+        machine.connection_ends = {};
         machine.starts++;
         machine.busy_until = time_of(machine) + start_delay;
     }

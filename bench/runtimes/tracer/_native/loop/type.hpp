@@ -66,7 +66,8 @@ inline PyObject* new_loop_type() {
         METHOD(open_network), METHOD(close_network), METHOD(collect), METHOD(add_wire), METHOD(set_faults),
         METHOD(latency), METHOD(record), METHOD(count_arrivals), METHOD(dial), METHOD(set_options), METHOD(deliver),
         METHOD(last_contact), METHOD(reset_sender), METHOD(count_packets), METHOD(count_slices),
-        METHOD(deliver_signal), METHOD(leave_gap), METHOD(is_in_use), METHOD(cut_power), METHOD(count_ends), {},
+        METHOD(deliver_signal), METHOD(leave_gap), METHOD(is_in_use), METHOD(cut_power), METHOD(count_ends),
+        METHOD(connection_loss), {},
     };
 #undef METHOD
     static PyType_Slot slots[] = {
