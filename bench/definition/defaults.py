@@ -11,6 +11,7 @@ from splitbrain.support.units import SECOND
 from splitbrain.systems.database import Adapter
 from splitbrain.systems.maelstrom import is_maelstrom, timeout_override
 from splitbrain.systems.mode_names import RUNNING
+lazy from splitbrain.systems.system import System
 
 from . import catalogue
 from .dates import SEEDED, default_date
@@ -50,23 +51,20 @@ def defaults_of(
     date = default_date()
     with suppress(SplitbrainError):
         tested = catalogue.system(system, mode, workload, options)
-        if mode is None and tested.mode == "simulated":
-            mode = tested.mode
-        if mode not in (None, "simulated") and tested.processes is not None:
+        mode = mode or _default_mode(tested)
+        if mode != "simulated" and tested.processes is not None:
             # Outside the simulator, an equivalent system made of programs replaces this one.
             tested = tested.processes
-        # External servers (`database`) and Maelstrom programs (`program`) run in real mode by default.
-        default_mode = tested.mode or ("real" if tested.database or tested.program else GENERAL["mode"])
         defaults: dict[str, object] = {
             **GENERAL,
             "workload": tested.workloads[0] if tested.workloads else None,
-            "mode": RUNNING if tested.cluster else default_mode,
+            "mode": mode,
             "network": _network(tested.database, mode) if tested.database else GENERAL["network"],
             "servers": tested.servers,
         }
 
         # Each step overrides the earlier ones.
-        if mode not in (None, "simulated"):
+        if mode != "simulated":
             defaults.update(REAL_TIME)
         defaults.update(tested.defaults)
         if tested.database and mode == "simulated":
@@ -80,11 +78,18 @@ def defaults_of(
     return {**GENERAL, "workload": None}
 
 
+def _default_mode(system: System) -> str:
+    """Return the mode that the system declares, or else the simulator if that can run it."""
+    if system.cluster:
+        return RUNNING
+    return system.mode or ("real" if system.database and system.database.shares_memory else "simulated")
+
+
 def _capped_rate(defaults: Mapping[str, int]) -> Mapping[str, int]:
     return {"rate": min(defaults["rate"], MAX_SIMULATED_RATE)} if "rate" in defaults else {}
 
 
-def _network(database: Adapter, mode: str | None) -> str:
+def _network(database: Adapter, mode: str) -> str:
     if mode == "remote":
         return "nftables"
     return "proxies" if database.shares_memory else AUTO

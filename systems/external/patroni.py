@@ -84,7 +84,7 @@ def _settings(site: Site) -> dict[str, Any]:
                 "synchronous_mode_strict": sync,
                 "postgresql": {"use_pg_rewind": True},
             },
-            "initdb": [{"encoding": "UTF8"}, {"locale": "C"}, "no-sync"],
+            "initdb": [{"encoding": "UTF8"}, {"locale": "C"}],
         },
         "postgresql": {
             "listen": f"{site.address}:{PORT}",
@@ -99,7 +99,7 @@ def _settings(site: Site) -> dict[str, Any]:
             "basebackup": [{"checkpoint": "fast"}],
             "parameters": {
                 "unix_socket_directories": str(site.directory),
-                "dynamic_shared_memory_type": "mmap",
+                "dynamic_shared_memory_type": "sysv",
                 "shared_buffers": "16MB",
             },
         },

@@ -83,8 +83,9 @@ async def collect_job():
 
 def declare(name, background):
     async def main(server, port, peers, directory):
-        _task = asyncio.create_task(background(directory) if background is first_boot_only else background())
+        task = asyncio.create_task(background(directory) if background is first_boot_only else background())
         await serve(port, lambda: None)
+        task.cancel()
 
     main.__name__ = main.__qualname__ = f"{name}_main"
     globals()[main.__name__] = main

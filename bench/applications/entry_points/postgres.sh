@@ -20,11 +20,11 @@ chmod 700 "$PGDATA"
 sql() { psql --quiet --no-psqlrc --set ON_ERROR_STOP=1 --host /run/postgresql --username "$POSTGRES_USER" "$@"; }
 
 if [ ! -s "$PGDATA/PG_VERSION" ]; then
-    eval 'initdb --username "$POSTGRES_USER" --auth trust --encoding UTF8 --no-sync' "$POSTGRES_INITDB_ARGS"
+    eval 'initdb --username "$POSTGRES_USER" --auth trust --encoding UTF8' "$POSTGRES_INITDB_ARGS"
     method=${POSTGRES_PASSWORD:+scram-sha-256}
     echo "host all all all ${POSTGRES_HOST_AUTH_METHOD:-${method:-trust}}" >> "$PGDATA/pg_hba.conf"
     printf '%s\n' "listen_addresses = '*'" "unix_socket_directories = '/run/postgresql'" \
-        "dynamic_shared_memory_type = mmap" "shared_buffers = 16MB" >> "$PGDATA/postgresql.conf"
+        "shared_buffers = 16MB" >> "$PGDATA/postgresql.conf"
     pg_ctl --wait --silent --options "-c listen_addresses=''" start
     [ -z "$POSTGRES_PASSWORD" ] || echo "alter role current_user password :'it'" | sql --set it="$POSTGRES_PASSWORD" postgres
     [ "$POSTGRES_DB" = postgres ] || echo 'create database :"it"' | sql --set it="$POSTGRES_DB" postgres

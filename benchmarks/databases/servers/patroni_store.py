@@ -36,7 +36,7 @@ postgresql:
   authentication:
     superuser: {username: postgres}
     replication: {username: replicator}
-  parameters: {unix_socket_directories: "", dynamic_shared_memory_type: mmap, shared_buffers: 16MB}
+  parameters: {unix_socket_directories: "", dynamic_shared_memory_type: sysv, shared_buffers: 16MB}
 """
 
 

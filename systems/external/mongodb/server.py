@@ -16,9 +16,8 @@ from .connection import Client
 from .link import NAME, PORT, Document, Link, collection, direct_driver, open_driver
 
 TIMEOUT_SETTINGS: Final = {"electionTimeoutMillis": 2000, "heartbeatIntervalMillis": 500, "catchUpTimeoutMillis": 1000}
-"""Shorter than MongoDB's defaults, which begin an election only after ten seconds."""
 ROLLBACK_LIMIT_SECONDS: Final = {"any": 2**31 - 1, "day": 86_400}
-"""How many seconds of writes a member may roll back. With MongoDB's default of a day, a time skip may abort it."""
+"""How many seconds of writes a member may roll back, for each value of the option `rollback`."""
 
 
 class MongoDB(Adapter):
@@ -36,7 +35,7 @@ class MongoDB(Adapter):
             [
                 site.binary("mongod"),
                 *("--replSet", NAME, "--dbpath", str(site.directory), "--oplogSize", "200"),
-                *("--bind_ip", site.address, "--port", str(PORT), "--nounixsocket", "--quiet"),
+                *("--bind_ip", site.address, "--port", str(PORT), "--nounixsocket"),
                 *("--wiredTigerCacheSizeGB", "0.25", "--setParameter", "diagnosticDataCollectionEnabled=false"),
                 *("--setParameter", f"rollbackTimeLimitSecs={rollback_limit}"),
             ]

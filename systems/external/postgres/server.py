@@ -68,7 +68,6 @@ def initialize(site: Site) -> None:
     with (data / "pg_hba.conf").open("a") as rules:
         rules.write("host all all all trust\nhost replication all all trust\n")
     if int((data / "PG_VERSION").read_text().partition(".")[0]) >= MIN_SYNCFS_VERSION:
-        # Otherwise each restart after a kill syncs a thousand files.
         with (data / "postgresql.conf").open("a") as settings:
             settings.write("recovery_init_sync_method = syncfs\n")
 
@@ -79,10 +78,9 @@ def server_command(site: Site, settings: dict[str, str]) -> Sequence[str]:
         "listen_addresses": site.address,
         "port": str(PORT),
         "unix_socket_directories": "",
-        "dynamic_shared_memory_type": "mmap",
+        "dynamic_shared_memory_type": "sysv",
         "shared_buffers": "16MB",
-        "max_files_per_process": "128",  # At each start, the server test-opens this many files.
-        "log_checkpoints": "off",
+        "max_files_per_process": "128",
         "deadlock_timeout": "50ms",
         **settings,
     }

@@ -68,8 +68,7 @@ def member(store: Store, me: str, others: list[str], journal: str, **settings: A
     The log is periodically compacted into a snapshot, so a persistent journal needs a snapshot file too.
     """
     files = {"journalFile": journal, "fullDumpFile": f"{journal}.snapshot"} if journal else {}
-    times = {"raftMinTimeout": 0.4, "raftMaxTimeout": 1.4, "appendEntriesPeriod": 0.05}
-    return SyncObj(me, others, SyncObjConf(**{**times, "bindAddress": me, **files, **settings}), consumers=[store])
+    return SyncObj(me, others, SyncObjConf(bindAddress=me, **files, **settings), consumers=[store])
 
 
 class Handler(socketserver.StreamRequestHandler):

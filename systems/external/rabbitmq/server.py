@@ -10,7 +10,6 @@ from .channel import HEARTBEAT_SECONDS, Channel, Closed
 from .connection import PORT, QUEUE, Client
 
 QUEUE_ARGUMENTS: Mapping[str, str | int] = {"x-queue-type": "quorum", "x-delivery-limit": (1 << 31) - 1}
-"""The queue's arguments. By default, RabbitMQ 4 drops a message that was delivered more than 20 times."""
 NOT_FOUND_CODE = 404
 
 
@@ -56,7 +55,6 @@ class RabbitMQ(Adapter):
             "RABBITMQ_CONFIG_FILE": str(directory / "rabbitmq.conf"),
             "RABBITMQ_FEATURE_FLAGS_FILE": str(directory / "feature_flags"),
             "RABBITMQ_ENABLED_PLUGINS_FILE": str(directory / "plugins"),
-            # One scheduler thread, no busy waiting, and a silent peer counts as down after about 8 s instead of 60 s.
             "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": "+S 1:1 +sbwt none -kernel net_ticktime 8",
             "ERL_CRASH_DUMP": "/dev/null",
         }

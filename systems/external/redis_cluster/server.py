@@ -29,7 +29,6 @@ cluster-announce-ip {address}
 cluster-node-timeout 1500
 cluster-require-full-coverage no
 cluster-replica-validity-factor 0
-cluster-allow-replica-migration no
 """
 
 
