@@ -74,7 +74,7 @@ KINDS: Final = {
     "maelstrom": ProjectKind(
         "a program that speaks Maelstrom's protocol",
         (
-            'splitbrain run maelstrom --bin "python3 node.py" --workload g-set --mode simulated',
+            'splitbrain run maelstrom --bin "python3 node.py" --workload g-set',
             'splitbrain run maelstrom --bin "python3 node.py" --workload g-set --mode real --time 10s',
             PYTEST,
         ),

@@ -28,7 +28,7 @@ def outcome(declaration: Path, seed: int, runs: int) -> str:
     """Describe one search, which ends at its first failure."""
     adopt_orphans()
     search_tuning.LOCALIZATION_SCENES = 0  # Only the time until the verdict is measured.
-    test = Test(str(declaration), mode="simulated", seed=seed, heal_on_violation=True)
+    test = Test(str(declaration), seed=seed, heal_on_violation=True)
     verdicts = Counter[str]()
     for number, run in enumerate(islice(search(test, inf), runs), 1):
         if run.result.found_by:

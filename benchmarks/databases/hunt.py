@@ -69,7 +69,7 @@ def run_in_worker(job: Job) -> ResultRow:
 def main(system: str, limit: float, runs_dir: Path, **arguments: Any) -> None:
     for name in ("options", "binaries"):
         arguments[name] = dict(pair.split("=", 1) for pair in arguments[name])
-    test = Test(system, mode="simulated", **{name: value for name, value in arguments.items() if value})
+    test = Test(system, **{name: value for name, value in arguments.items() if value})
     adopt_orphans()
     before, verdicts, sites = cpu_seconds(), Counter[str](), SiteCoverage()
     for row in search(test, limit, runs_dir):

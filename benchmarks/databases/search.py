@@ -140,7 +140,7 @@ def bugs(
     wanted, fail_on = (get_args(FailureKind), "all") if invariants else (visible, "linearizable")
     settings = dict(option.split("=", 1) for option in options)
     tests = [
-        Test(system, bug=bug, options=settings, upgrade=upgrade, mode="simulated", fail_on=fail_on)
+        Test(system, bug=bug, options=settings, upgrade=upgrade, fail_on=fail_on)
         for system in systems
         for bug in names or catalogue.system(system).bugs or [None]
     ]
@@ -160,7 +160,7 @@ def correct(systems: tuple[str, ...], limit: float, seed: int) -> None:
     has_failed = False
     for system in systems:
         verdicts, strategies = Counter[str](), Counter[str]()
-        for result, strategy, _, dense_steps in search(Test(system, mode="simulated", seed=seed), limit):
+        for result, strategy, _, dense_steps in search(Test(system, seed=seed), limit):
             verdicts[result.grade] += 1
             strategies[strategy] += 1
             strategies["dense steps"] += dense_steps

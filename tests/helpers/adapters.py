@@ -277,4 +277,6 @@ def __getattr__(name):
         raise AttributeError(name)
     database = globals()[name.removeprefix("of_")]()
     tolerance = Tolerance(pause=1)
-    return external(name, "registers in memory", database, workloads=("read_write",), tolerance=tolerance, servers=1)
+    return external(
+        name, "registers in memory", database, workloads=("read_write",), tolerance=tolerance, servers=1, mode="real"
+    )

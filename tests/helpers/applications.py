@@ -151,7 +151,13 @@ class OnRedis(Adapter):
 
 def application(adapter, workload=JOBS):
     return external(
-        "jobs", "a queue of jobs", adapter, workloads=(workload,), failover=0, defaults={"rate": 5, "clients": 2}
+        "jobs",
+        "a queue of jobs",
+        adapter,
+        workloads=(workload,),
+        failover=0,
+        defaults={"rate": 5, "clients": 2},
+        mode="real",
     )
 
 

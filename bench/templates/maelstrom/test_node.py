@@ -14,7 +14,6 @@ def test_every_element_reaches_every_node() -> None:
         "maelstrom",
         binaries={"node": NODE},
         workload="g_set",
-        mode="simulated",
         faults="partition",
         seed=1,
         time="5s",

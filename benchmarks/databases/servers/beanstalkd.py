@@ -1,6 +1,6 @@
 """One beanstalkd that syncs each write (`-f0`). Its log files have 4 kB instead of 10 MB, so it compacts them often.
 
-splitbrain run benchmarks/databases/servers/beanstalkd.py --mode simulated --until-failure
+splitbrain run benchmarks/databases/servers/beanstalkd.py --until-failure
 """
 
 from splitbrain import Adapter, Invocation, Refused, Site, Unknown, Value, external

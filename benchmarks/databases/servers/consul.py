@@ -1,7 +1,7 @@
 """Consul's key-value store as registers. Its three servers find each other by host name, and gossip over UDP.
 
-    splitbrain run benchmarks/databases/servers/consul.py --mode simulated
-    splitbrain run benchmarks/databases/servers/consul.py --mode simulated -o reads=stale   # allows stale reads
+    splitbrain run benchmarks/databases/servers/consul.py
+    splitbrain run benchmarks/databases/servers/consul.py -o reads=stale   # allows stale reads
 
 Consul promises linearizable reads only with `?consistent`. With `?stale`, any server answers from its own copy.
 """

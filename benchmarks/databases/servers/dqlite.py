@@ -1,6 +1,6 @@
 """dqlite, the replicated SQLite. The clients speak its wire protocol, and run transactions.
 
-    splitbrain run benchmarks/databases/servers/dqlite.py --mode simulated
+    splitbrain run benchmarks/databases/servers/dqlite.py
 
 The server is `dqlite-benchmark` of go-dqlite, which without `--driver` is only a member of the cluster.
 

@@ -1,6 +1,6 @@
 """One InfluxDB 1, whose default settings sync each write. Each element of the set is a point in a series of its own.
 
-splitbrain run benchmarks/databases/servers/influxdb.py --mode simulated --until-failure
+splitbrain run benchmarks/databases/servers/influxdb.py --until-failure
 """
 
 import http.client

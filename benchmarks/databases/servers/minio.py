@@ -1,6 +1,6 @@
 """Four servers of MinIO with one drive each, and the clients of the bundled system `s3`.
 
-splitbrain run benchmarks/databases/servers/minio.py --mode simulated
+splitbrain run benchmarks/databases/servers/minio.py
 """
 
 from contextlib import closing

@@ -1,7 +1,7 @@
 """Nomad's variables as registers, on three servers without client agents.
 
-    splitbrain run benchmarks/databases/servers/nomad.py --mode simulated
-    splitbrain run benchmarks/databases/servers/nomad.py --mode simulated -o reads=stale   # allows stale reads
+    splitbrain run benchmarks/databases/servers/nomad.py
+    splitbrain run benchmarks/databases/servers/nomad.py -o reads=stale   # allows stale reads
 
 Nomad has no linearizable read: by default the leader answers from its own copy (`-o reads=leader`), and with `?stale`
 any server does. So `reads=log` sends a check-and-set that must fail, and takes the variable from the response.

@@ -2,7 +2,7 @@
 
 It needs Redis 7.2, and the module, which you build from its source:
 
-    splitbrain run benchmarks/databases/servers/redisraft.py --binary redisraft.so=PATH --mode simulated
+    splitbrain run benchmarks/databases/servers/redisraft.py --binary redisraft.so=PATH
 
 Each option is a setting of the module. With `-o log-max-file-size=2000`, a server takes a snapshot every few writes.
 `-o quorum-reads=no` allows stale reads, and `-o log-fsync=no` loses writes under `--faults power`.

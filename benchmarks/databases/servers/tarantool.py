@@ -1,6 +1,6 @@
 """One Tarantool with `wal_mode = 'fsync'`. Clients send Lua to its console.
 
-splitbrain run benchmarks/databases/servers/tarantool.py --mode simulated --until-failure
+splitbrain run benchmarks/databases/servers/tarantool.py --until-failure
 """
 
 import re

@@ -86,7 +86,7 @@ class Run(NamedTuple):
 
 def default_search(server: str, bug: str, seed: int) -> Iterator[Run]:
     """Yield the runs of an endless search, which starts without stored coverage."""
-    test = Test(str(declaration_of(server)), options={"bug": bug}, mode="simulated", seed=seed * SEEDS_PER_SEARCH)
+    test = Test(str(declaration_of(server)), options={"bug": bug}, seed=seed * SEEDS_PER_SEARCH)
     plan, began = CampaignPlan(tests=(Job(test=test),)), cpu_seconds()
     with TemporaryDirectory() as coverage:
         jobs = SearchJobs(plan.tests, Path(coverage))

@@ -13,7 +13,7 @@ def test_omitted_options_default_to_the_systems_values(name: str) -> None:
     tested, test = system(name), Test(system=name, seed=1)
     assert (test.workload, test.servers) == (tested.workloads[0], tested.servers)
     assert {field: getattr(test, field) for field in tested.defaults} == dict(tested.defaults)
-    assert test.mode == ("real" if name == "pysyncobj" else "simulated")
+    assert test.mode == "simulated"
 
 
 @pytest.mark.slow

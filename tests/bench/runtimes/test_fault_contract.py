@@ -87,12 +87,12 @@ CASES = {
     ),
     "maelstrom": Case(
         "maelstrom",
-        f"maelstrom --workload broadcast --servers 3 -o settle=0s --bin {shlex.quote(NODE)}",
+        f"maelstrom --mode real --workload broadcast --servers 3 -o settle=0s --bin {shlex.quote(NODE)}",
         EVERYWHERE | OF_MESSAGES | OF_PROCESSES,
     ),
     "traced": Case(
         "traced",
-        f"maelstrom --mode simulated --workload broadcast --servers 3 -o settle=0s --bin {shlex.quote(NODE)}",
+        f"maelstrom --workload broadcast --servers 3 -o settle=0s --bin {shlex.quote(NODE)}",
         EVERYWHERE | OF_MESSAGES | {*CLOCKS, "disk.loss", "disk.reorder", "disk.torn", "idle"},
     ),
     # Faults are half of `lasts` apart. Within `RECOVERED_AFTER_NS`, the kill's silence would count as the pause's.
@@ -266,7 +266,7 @@ def test_each_family_that_is_not_refused_has_an_effect(case: Case, start: str) -
 
 @pytest.mark.parametrize("name", ["loopback", "namespaces"])
 def test_the_swarm_beyond_tolerance_draws_only_what_a_database_can_have(name: str) -> None:
-    tests = (Test(system="etcd", seed=seed, network=name, beyond_tolerance=True) for seed in range(30))
+    tests = (Test(system="etcd", seed=seed, mode="real", network=name, beyond_tolerance=True) for seed in range(30))
     drawn = {fault.family for test in tests for fault in plan_of(test).faults}
     assert {"kill", "pause"} <= drawn <= (OF_DATABASES | FAULTS_BY_NETWORK[name]) - set(CLOCKS)
 
@@ -277,9 +277,11 @@ def test_the_swarm_beyond_tolerance_draws_only_what_a_database_can_have(name: st
         ({"system": "raft"}, "simulated"),
         ({"system": "raft", "mode": "real"}, "real"),
         ({"system": "raft", "remote": ["127.0.0.1"]}, "real"),
-        ({"system": "etcd", "network": "loopback"}, "databases"),
-        ({"system": "maelstrom"}, "maelstrom"),
-        ({"system": "maelstrom", "mode": "simulated"}, "traced"),
+        ({"system": "raft", "network": "proxies"}, "real"),
+        ({"system": "etcd"}, "traced databases"),
+        ({"system": "etcd", "network": "proxies"}, "databases"),
+        ({"system": "maelstrom"}, "traced"),
+        ({"system": "maelstrom", "mode": "real"}, "maelstrom"),
         ({"system": "gone:system", "workload": "register"}, "simulated"),
         ({"system": "gone.toml", "workload": "register", "mode": "running"}, "running"),
     ],

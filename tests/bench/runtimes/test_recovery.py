@@ -67,7 +67,7 @@ class Spare(Adapter):
 
 
 spare = external(
-    "spare", "", Spare(), note="", workloads=("register",), tolerance=Tolerance(kill=1, crash=1), servers=2
+    "spare", "", Spare(), note="", workloads=("register",), tolerance=Tolerance(kill=1, crash=1), servers=2, mode="real"
 )
 
 

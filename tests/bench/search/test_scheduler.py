@@ -289,7 +289,7 @@ def test_a_table_that_cannot_be_read_says_what_to_do(tmp_path, text):
     "test",
     [
         Test("raft"),
-        Test(STORE, network="loopback"),
+        Test(STORE, mode="real", network="loopback"),
         Test(STORE, mode="simulated", faults="pause"),
         Test(STORE, mode="simulated", faults="none"),
     ],

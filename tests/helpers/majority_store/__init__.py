@@ -50,5 +50,4 @@ system = external(
     MajorityStore(),
     workloads=("read_write",),
     options={"flaw": ("none", "forgets", "five-keys", "three-servers"), "values": ("small",)},
-    mode="simulated",
 )

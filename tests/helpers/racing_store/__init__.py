@@ -37,7 +37,6 @@ system = external(
     Store(),
     workloads=("register",),
     servers=1,
-    mode="simulated",
     tolerance=Tolerance(pause=1),
     options={"code": ("racy", "crashing", "mended", "twofold")},
     defaults={"keys": 1},

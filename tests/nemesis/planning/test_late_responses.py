@@ -74,8 +74,8 @@ def test_a_new_context_for_each_try_corrects_the_planted_bug(monkeypatch: pytest
         ({"system": "raft", "faults": "late-answers", "servers": 1}, "--servers 3"),
         ({"system": "raft", "faults": "power", "beyond_tolerance": True}, "applies only to external servers"),
         ({"system": "raft", "upgrade": "a:b"}, "applies only to external servers"),
-        ({"system": "etcd", "faults": "late-answers"}, "namespaces or proxies"),
-        ({"system": "etcd", "faults": "disk.reorder"}, "use power"),
+        ({"system": "etcd", "mode": "real", "faults": "late-answers"}, "namespaces or proxies"),
+        ({"system": "etcd", "mode": "real", "faults": "disk.reorder"}, "use power"),
         ({"system": "etcd", "faults": "upgrade"}, "--upgrade OLD:NEW"),
         (
             {"system": "raft", "schedule": Fault(unit=0, family="kill", at=0, lasts=1, on="s1 > s2")},

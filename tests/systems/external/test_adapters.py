@@ -17,7 +17,7 @@ STRONGEST = {"zookeeper": {"reads": "with-write"}}
 @pytest.mark.parametrize("name", DATABASES)
 def test_a_short_run_is_valid(name: str, installed: Callable[[str], object]) -> None:
     installed(name)
-    given = {"time": 20 * SECOND, "operations": 100, "rate": 100, "options": STRONGEST.get(name, {})}
+    given = {"mode": "real", "time": 20 * SECOND, "operations": 100, "rate": 100, "options": STRONGEST.get(name, {})}
     result = run(Test(system=name, workload=catalogue.system(name).workloads[0], faults="none", seed=1, **given))
     assert result.record.grade == "valid", result.record.sentence
     done = [op.f for op in result.history.operations if op.outcome == "ok"]
@@ -27,7 +27,9 @@ def test_a_short_run_is_valid(name: str, installed: Callable[[str], object]) -> 
 
 def test_nats_runs_with_one_server_and_no_election(installed: Callable[[str], object]) -> None:
     installed("nats")
-    result = run(Test(system="nats", workload="register", servers=1, faults="none", seed=1, operations=100))
+    result = run(
+        Test(system="nats", workload="register", mode="real", servers=1, faults="none", seed=1, operations=100)
+    )
     assert result.record.grade == "valid", result.record.sentence
 
 
@@ -35,7 +37,18 @@ def test_nats_runs_with_one_server_and_no_election(installed: Callable[[str], ob
 @pytest.mark.parametrize("name", ["nats", "redis", "postgres"])
 def test_a_change_stream_is_delivered_and_compacted(name: str, installed: Callable[[str], object]) -> None:
     installed(name)
-    result = run(Test(system=name, workload="watch", faults="none", seed=1, time=20 * SECOND, operations=400, rate=200))
+    result = run(
+        Test(
+            system=name,
+            workload="watch",
+            mode="real",
+            faults="none",
+            seed=1,
+            time=20 * SECOND,
+            operations=400,
+            rate=200,
+        )
+    )
     assert result.record.grade == "valid", result.record.sentence
     operations = result.history.operations
     compactions = [(op.outcome, op.error) for op in operations if op.f == "compact"]

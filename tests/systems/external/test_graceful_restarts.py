@@ -9,7 +9,7 @@ pytestmark = [pytest.mark.servers, pytest.mark.slow, pytest.mark.long]
 
 def deploy(system, server):
     fault = Fault(family="deploy", on=server, at=Trigger(moment="complete", n=10), lasts="1ms")
-    record = run(system, seed=1, schedule=[fault], time="120s", operations=40, rate=10, clients=2).record
+    record = run(system, mode="real", seed=1, schedule=[fault], time="120s", operations=40, rate=10, clients=2).record
     assert record.tested.episodes == {"deploy": 1}
     assert not [warning for warning in record.warnings if warning.startswith("deploy")]
     assert not record.crashes

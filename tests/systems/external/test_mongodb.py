@@ -9,7 +9,7 @@ from splitbrain.support.units import SECOND
 
 pytestmark = pytest.mark.servers
 EXAMPLES = Path(__file__).parents[3] / "benchmarks" / "databases" / "servers"
-SHORT = {"faults": "none", "seed": 1, "operations": 100, "rate": 100, "time": 20 * SECOND}
+SHORT = {"mode": "real", "faults": "none", "seed": 1, "operations": 100, "rate": 100, "time": 20 * SECOND}
 
 
 @pytest.mark.parametrize("workload", ["append", "ranges", "watch"])

@@ -37,6 +37,7 @@ def test_a_short_run_is_valid_and_leaves_nothing_behind(workload: str, tmp_path:
         "postgres",
         "--workload",
         workload,
+        "--mode=real",
         "--faults",
         "none",
         "--time",
@@ -55,7 +56,7 @@ def test_a_short_run_is_valid_and_leaves_nothing_behind(workload: str, tmp_path:
 def test_postgres_runs_as_an_unprivileged_user(tmp_path: Path) -> None:
     """Such a user is root in the namespaces of the run, and PostgreSQL refuses root."""
     ordinary = ["unshare", "--user", "--map-user", "1000", "--map-group", "1000"] if os.geteuid() == 0 else []
-    arguments = ["run", "postgres", "--faults", "none", "--time", "1s", "--operations", "60", "--seed", "1"]
+    arguments = ["run", "postgres", "--mode=real", "--faults=none", "--time=1s", "--operations=60", "--seed=1"]
     done = subprocess.run(
         [*ordinary, sys.executable, "-m", "splitbrain", *arguments, "--runs-dir", str(tmp_path)],
         env={**os.environ, "TMPDIR": str(tmp_path)},

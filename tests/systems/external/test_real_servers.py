@@ -17,7 +17,7 @@ from splitbrain.support.units import SECOND
 from splitbrain.systems.database import programs_of
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_time]
-SHORT: dict[str, Any] = {"seed": 1, "network": "loopback", "time": 3 * SECOND, "rate": 100}
+SHORT: dict[str, Any] = {"mode": "real", "seed": 1, "network": "loopback", "time": 3 * SECOND, "rate": 100}
 
 
 def program(system: str) -> str:

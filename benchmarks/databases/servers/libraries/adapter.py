@@ -1,6 +1,6 @@
 """Registers in a storage library, behind the small server store.py. The library must be installed for `python3`.
 
-splitbrain run benchmarks/databases/servers/libraries/adapter.py --mode simulated -o library=duckdb --until-failure
+splitbrain run benchmarks/databases/servers/libraries/adapter.py -o library=duckdb --until-failure
 """
 
 import json

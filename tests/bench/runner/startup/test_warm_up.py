@@ -63,7 +63,9 @@ def run_warm_up(monkeypatch):
 
     def run(invoke, workload="register", starts_within=120.0, **declared):
         database = type("Mine", (Adapter,), {"starts_within": starts_within})()
-        module.system = external("mine", "", database, workloads=("register", "readers", "queue"), **declared)
+        module.system = external(
+            "mine", "", database, workloads=("register", "readers", "queue"), mode="real", **declared
+        )
         if isinstance(workload, Workload):
             module.workload, workload = workload, "warming:workload"
         test = Test("warming:system", workload=workload, seed=1, clients=3, network="loopback")

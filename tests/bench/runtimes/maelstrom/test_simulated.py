@@ -269,9 +269,9 @@ def test_a_missing_tracer_is_explained(monkeypatch: pytest.MonkeyPatch, capsys: 
 
 @pytest.mark.slow
 def test_a_failure_in_real_time_suggests_the_simulator(capsys: pytest.CaptureFixture[str]) -> None:
-    given = ("--servers", "1", "--operations", "3", "--timeout", "60s", "--faults", "none")
+    given = ("--mode", "real", "--servers", "1", "--operations", "3", "--timeout", "60s", "--faults", "none")
     assert command(["run", "maelstrom", "--bin", echo_command("-1"), *given]) == 1
-    assert re.search("shrinks: splitbrain run .*--mode simulated.* --until-failure", capsys.readouterr().out)
+    assert re.search("shrinks: splitbrain run (?!.*--mode).* --until-failure", capsys.readouterr().out)
 
 
 @pytest.mark.servers

@@ -43,6 +43,7 @@ def run_node(program: str, workload: str, directory: Path | None = None, **more:
         "faults": "none",
         "operations": 60,
         "rate": 200,
+        "mode": "real",
         "binaries": (("node", f"{sys.executable} {NODES / program}"),),
         "options": (("settle", "0s"),),
         **more,
