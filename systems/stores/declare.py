@@ -117,7 +117,7 @@ def store(
         localhost_ports: For docs/reference/adapters.md#peers-at-localhost. Without `port`, a server's first port is for
             clients.
         writes_to: The server or group that gets all writes, if the others do not reject them. Reads still go to all.
-        durable: False if the store keeps nothing on disk. Its servers are then not killed.
+        durable: False if the store keeps nothing on disk. Its servers are then not killed, and an exit ends the run.
         name: The name in reports. By default, that of the calling file.
         workloads: The first is the default. These follow: `register` with `cas`, `kv` with `append`, and `read_write`.
         options: As for `external`. Each is also a field.

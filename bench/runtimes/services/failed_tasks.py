@@ -55,7 +55,7 @@ class FailedTask:
         return now >= self._due and self._awaited in (None, before)
 
     def _awaited_by_creator(self) -> weakref.ref[Any] | None:
-        creator = self._creator and self._creator()
+        creator = None if self._creator is None else self._creator()
         return None if creator is None or creator._fut_waiter is None else weakref.ref(creator._fut_waiter)
 
 

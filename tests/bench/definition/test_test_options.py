@@ -12,8 +12,9 @@ from splitbrain.bench.definition.catalogue import BUNDLED, system
 def test_omitted_options_default_to_the_systems_values(name: str) -> None:
     tested, test = system(name), Test(system=name, seed=1)
     assert (test.workload, test.servers) == (tested.workloads[0], tested.servers)
-    assert {field: getattr(test, field) for field in tested.defaults} == dict(tested.defaults)
     assert test.mode == "simulated"
+    test = Test(system=name, mode="real", network="loopback") if tested.database else test  # The simulator caps `rate`.
+    assert {field: getattr(test, field) for field in tested.defaults} == dict(tested.defaults)
 
 
 @pytest.mark.slow

@@ -327,7 +327,7 @@ def test_an_unsupported_machine_reports_the_reason(root: Path, monkeypatch: pyte
 @pytest.mark.parametrize(
     ("changes", "reason"),
     [
-        ({"network": "namespaces"}, "--network namespaces requires --mode real"),
+        ({"mode": "simulated", "network": "namespaces"}, "--network namespaces requires --mode real"),
         (
             {"mode": "real", "network": "pigeons"},
             "unknown network 'pigeons': choose from loopback",
