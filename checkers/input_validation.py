@@ -1,4 +1,4 @@
-"""Rejects operations that a checker would misread or skip, and counts the checked operations.
+"""Finds the operations that a checker would misread or skip, and counts the checked operations.
 
 A checker examines only the operations and value shapes that it expects. Without this validation, it would find no
 violation in a history of a different workload, and report it as valid.
@@ -8,7 +8,7 @@ A checker's `Signatures` map each operation name to the shapes of its input and 
 """
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -19,7 +19,8 @@ from splitbrain.support.advice import spelled
 
 from .checker import Budget, Checker, model_in, stages
 from .linearizability.remaining_budget import Deadline
-from .models.values import format_model_value
+from .models.operation_names import listed_inputs, listed_outputs
+from .models.values import canonical, format_model_value
 from .responses import check_both_meanings, counter_updates
 from .signatures import Signature, Signatures, signatures_of
 from .verdict import Validity, Verdict
@@ -28,6 +29,8 @@ IGNORED_OPERATION: Final = "none"
 """The value in `--f NAME=none`, which ignores the operations with that name."""
 MAX_VALUE_CHARACTERS: Final = 60
 """Maximum number of characters of a value in an error message."""
+MAX_EXAMPLES: Final = 100
+"""The number of distinct responses that are searched for a well-formed one."""
 
 
 def validate_and_check(
@@ -38,21 +41,27 @@ def validate_and_check(
     Each verdict records the number of checked operations. A valid verdict becomes unknown if that number is zero, or if
     `history.source.unjudged` reports unchecked input.
 
-    Raise OperationError for the first operation that no checker supports, or whose input or output has the wrong shape.
+    A malformed response is a violation. Raise OperationError for the first operation that no checker supports or whose
+    input has the wrong shape, and for an operation none of whose responses has the right shape: that is a recorder's
+    own notation, or the wrong model.
 
-    `from_workload` means that the checkers' workload generated the operations, as in a run. Then nothing is rejected: a
-    malformed output is a violation by the system, and unsupported operations are listed in the verdict's reason.
+    `from_workload` means that the checkers' workload generated the operations, as in a run. Then nothing is rejected:
+    every malformed response is the system's fault, and unsupported operations are listed in the verdict's reason.
     """
     declared = [signatures_of(checker, history) for checker in checkers]
     unsupported = _count_unsupported(declared, history)
-    if not from_workload and (error := _first_input_error(checkers, declared, history, unsupported)):
-        raise error
+    if unsupported and not from_workload:
+        raise _unsupported_error(checkers, declared, history, unsupported)
     unsupported_note = "".join(
         f"; no checker covers the operation {f} ({count:,} in the history)" for f, count in unsupported.items()
     )
-    run_checker = _stages_in_run if from_workload else _stages_of_recording
     return [
-        _with_checked_count(run_checker(checker, history, budget), signatures, history, unsupported_note)
+        _with_checked_count(
+            _validated_stages(checker, signatures, history, budget, from_workload),
+            signatures,
+            history,
+            unsupported_note,
+        )
         for checker, signatures in zip(checkers, declared, strict=True)
     ]
 
@@ -63,8 +72,7 @@ def find_malformed_response(
     """Return the error for a response that its operation can never have, such as a number from a `cas`, or None."""
     for checker in checkers:
         try:
-            if error := _first_shape_error(checker, signatures_of(checker, history), history):
-                raise error
+            require_shapes(checker, signatures_of(checker, history), history)
             next(stages(checker, history, budget))  # Some checkers detect a malformed response only while checking.
         except InvalidResponseError as error:
             return error
@@ -82,15 +90,6 @@ def _count_unsupported(declared: Sequence[Signatures | None], history: History) 
     return counts
 
 
-def _first_input_error(
-    checkers: Sequence[Checker], declared: Sequence[Signatures | None], history: History, unsupported: Counter[str]
-) -> OperationError | None:
-    errors = [_first_shape_error(checker, each, history) for checker, each in zip(checkers, declared, strict=True)]
-    if unsupported:
-        errors.append(_unsupported_error(checkers, declared, history, unsupported))
-    return min(filter(None, errors), key=lambda error: error.operation, default=None)
-
-
 def _unsupported_error(
     checkers: Sequence[Checker], declared: Sequence[Signatures | None], history: History, unsupported: Counter[str]
 ) -> OperationError:
@@ -105,16 +104,21 @@ def _unsupported_error(
     return UnsupportedOperationError(f"{problem}: {supported}. {advice}", first.index)
 
 
-def _first_shape_error(checker: Checker, signatures: Signatures | None, history: History) -> OperationError | None:
-    """Return the error for the first operation whose input or output does not match its signature, or None."""
+def require_shapes(checker: Checker, signatures: Signatures | None, history: History) -> None:
+    """Raise OperationError for the first operation whose input or output does not match its signature."""
     # Skip the signatures that accept any value. They equal the default, apart from `judged`.
     shaped = {f: each for f, each in (signatures or {}).items() if each != Signature(judged=each.judged)}
-    if not shaped:
-        return None  # Iterating would create an object for every row of a columnar history.
+    suspects = {f for f, signature in shaped.items() if signature.mismatch or not _all_fit(history, f, signature)}
+    if not suspects:
+        return  # Iterating would create an object for every row of a columnar history.
     for operation in history:
-        if operation.f in shaped and (error := _shape_error(checker, shaped[operation.f], operation)):
-            return error
-    return None
+        if operation.f in suspects and (error := _shape_error(checker, shaped[operation.f], operation)):
+            raise error
+
+
+def _all_fit(history: History, f: str, signature: Signature) -> bool:
+    inputs_fit = all(map(signature.input.fits, listed_inputs(history, {f})))
+    return inputs_fit and all(map(signature.output.fits, listed_outputs(history, f)))
 
 
 def _shape_error(checker: Checker, signature: Signature, operation: Operation) -> OperationError | None:
@@ -156,20 +160,38 @@ def _stages_of_recording(checker: Checker, history: History, budget: Budget) -> 
     return check_both_meanings(check, history, counter_updates(model.functions), "sums")
 
 
-def _stages_in_run(checker: Checker, history: History, budget: Budget) -> Iterator[Verdict]:
-    """Yield a checker's verdicts in a run.
-
-    Input errors become verdicts, so that the run is still saved and reported.
-    """
+def _validated_stages(
+    checker: Checker, signatures: Signatures | None, history: History, budget: Budget, from_workload: bool
+) -> Iterator[Verdict]:
+    """Yield a checker's verdicts. In a run, input errors become verdicts, so that it is still saved and reported."""
     try:
-        if error := _first_shape_error(checker, signatures_of(checker, history), history):
-            raise error
-        yield from stages(checker, history, budget)
+        require_shapes(checker, signatures, history)
+        yield from stages(checker, history, budget) if from_workload else _stages_of_recording(checker, history, budget)
     except InvalidResponseError as error:
+        if not from_workload and not _has_well_formed_response(checker, history, error, budget):
+            raise
         finding = {"anomaly": "malformed answer", "value": None, "operations": [error.operation]}
         yield Verdict("answers", Validity.INVALID, str(error), details={"findings": [finding]})
     except OperationError as error:
+        if not from_workload:
+            raise
         yield Verdict(checker.name, Validity.UNKNOWN, str(error), judged=0)
+
+
+def _has_well_formed_response(checker: Checker, history: History, error: InvalidResponseError, budget: Budget) -> bool:
+    """Return whether another operation of the same name shows that the recorder uses the checker's notation.
+
+    Null shows nothing, because most notations have it.
+    """
+    malformed = next(operation for operation in history if operation.index == error.operation)
+    examples: dict[Hashable, Operation] = {}
+    for operation in history:
+        if operation.f == malformed.f and operation.outcome == "ok" and operation.output is not None:
+            examples.setdefault(canonical(operation.output), operation)
+        if len(examples) == MAX_EXAMPLES:
+            break
+    others = (history.with_operations([each]) for each in examples.values() if each.index != malformed.index)
+    return any(find_malformed_response([checker], alone, budget) is None for alone in others)
 
 
 def _with_checked_count(

@@ -33,6 +33,8 @@ ANYTHING: Final = Shape("any value", Any)
 SOMETHING: Final = Shape("a value other than nil", bool, int, float, str, tuple)
 INTEGER: Final = Shape("an integer", int)
 INTEGER_OR_NIL: Final = Shape("an integer or nil", int, None)
+BOOLEAN: Final = Shape("true or false", bool)
+BOOLEAN_OR_NIL: Final = Shape("true or false", bool, None)
 LIST_OR_NIL: Final = Shape("a list", tuple, None)
 
 

@@ -71,7 +71,7 @@ class _Consistency(Struct, frozen=True):
     name: str
 
     def signatures(self, history: History) -> Signatures:
-        return dict.fromkeys(self.model.functions, Signature())
+        return {**dict.fromkeys(self.model.functions, Signature()), **self.model.signatures}
 
     def check(self, history: History, budget: Budget) -> Verdict:
         clock = Deadline(budget)

@@ -19,8 +19,9 @@ from splitbrain.histories.operation import Operation, Value
 
 from ..checker import Budget, Checker
 from ..findings import ValueAnomaly, verdict
+from ..input_validation import require_shapes
 from ..models.lock_names import unknown_holders_reason, with_names_as_keys
-from ..models.locks import require_tokens, token
+from ..models.locks import token, token_signatures
 from ..models.operation_names import have_no_input, inputs, outputs_of
 from ..responses import check_both_meanings, resembles_status_code, without_responses
 from ..signatures import Signature, Signatures
@@ -53,7 +54,7 @@ class _Lock:
             history = history.with_source(unjudged=_NAMES_OR_DURATIONS)
         if not history.source.is_literal and _has_one_acknowledgement(history):
             history = without_responses(history, {"acquire"})
-        require_tokens(history)  # Raises an error if integer tokens are mixed with other results.
+        require_shapes(self, token_signatures(history), history)
 
         def check_variant(variant: History) -> Iterator[Verdict]:
             yield self._check_locks(variant, notes)

@@ -67,7 +67,7 @@ class _Linearizable(Struct, frozen=True):
     name: str = "linearizable"
 
     def signatures(self, history: History) -> Signatures:
-        return dict.fromkeys(self.model.functions, Signature())
+        return {**dict.fromkeys(self.model.functions, Signature()), **self.model.signatures}
 
     def check(self, history: History, budget: Budget) -> Verdict:
         *_, verdict = self.stages(history, budget)

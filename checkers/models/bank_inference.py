@@ -4,25 +4,26 @@ If no option gives the initial balances, an account tracks only its changes unti
 and receives 5: its net change is -2, and its lowest is -7. A read of 4 then implies an initial balance of 6, which
 could not have paid 7, so it is a violation.
 
+A read covers the accounts in its input, and an account that it omits holds 0, because some stores delete empty ones.
+bank_reads.py gives each read such an input.
+
 `step` returns the allowed (output, next state) pairs, and `program` is its equivalent in bytecode.py's instructions. To
 shorten counterexamples, `blind` substitutes two unchecked operations: `hold` sets all balances, and `move` transfers.
 """
 
 from collections.abc import Mapping, Sequence, Set
 from dataclasses import replace as with_hints
-from functools import lru_cache, partial
-from typing import Any, Final, cast
+from functools import partial
+from typing import cast
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from splitbrain.errors import OperationError
-from splitbrain.histories.formats.field_names import NAMES, stem
 from splitbrain.histories.operation import Operation, Value
 
-from .bytecode import CompiledStep, Instruction, NoProgramError, Opcode
+from .bank_reads import account_name, is_malformed, normalized
+from .bytecode import ALWAYS_FAILS, CompiledStep, Instruction, NoProgramError, Opcode
 from .model import ANY, Adapted, Anomaly, Model, State, Step, unnamed
-from .operation_names import renamed, with_values
 from .values import format_model_value
 
 type Account = tuple[Value, int, int | None]
@@ -31,18 +32,16 @@ type Account = tuple[Value, int, int | None]
 type Balances = tuple[tuple[Value, int], ...]
 """(account, amount) pairs, such as the result of a read or the input of a `hold`."""
 
-FIELDS: Final = tuple(NAMES[each].split() for each in ("source", "target", "amount"))
-"""The accepted field names for the source, target and amount of a transfer."""
 
-
-def bank_of(balance: int | Balances | None = None, *, overdraft: bool = False) -> Model:
+def bank_of(balance: int | Balances | None = None, *, overdraft: bool = False, partial_reads: bool = False) -> Model:
     """Return the model of a bank with arbitrary account names.
 
     `balance` is one initial balance for all accounts, one per account, or None to infer each from its first read.
     `transfer` takes (from, to, amount) as a list or as fields. `read` returns balances by account, or in the order of
-    the accounts in its input. With `overdraft`, balances may be negative.
+    the accounts in its input. With `overdraft`, balances may be negative. A read without an input covers the whole
+    bank, or with `partial_reads` only the accounts that it returns.
     """
-    initial_balances = {_account(name): amount for name, amount in balance} if isinstance(balance, tuple) else {}
+    initial_balances = {account_name(name): amount for name, amount in balance} if isinstance(balance, tuple) else {}
     balance = 0 if isinstance(balance, tuple) else balance
     accounts = _Accounts(balance, overdraft, initial_balances)
     model = Model(
@@ -61,7 +60,7 @@ def bank_of(balance: int | Balances | None = None, *, overdraft: bool = False) -
         observes=observes,
         # `step` depends on the output as well as the input, which a model must declare here.
         beside=lambda operation: operation.output if operation.outcome == "ok" else None,
-        adapt=lambda model, history: Adapted(model, with_values(renamed(history, {"get": "read"}), _normalized)),
+        adapt=lambda model, history: Adapted(model, normalized(history, initial_balances, partial_reads=partial_reads)),
         others=frozenset({"get"}),
         summary="transfer [from, to, amount]; read → balances, never negative (but see bank:overdraft)",
         assumes="" if balance is not None else "initial balances are inferred from the first reads",
@@ -101,6 +100,8 @@ class _Accounts(Struct, frozen=True):
         if operation.f == "read":
             if operation.outcome != "ok":
                 return ((ANY, state),)
+            if is_malformed(operation):
+                return ()
             for name, observed in _balances_read(operation):
                 _, amount, lowest = accounts.get(name) or self._initial_account(name)
                 if lowest is None:
@@ -132,6 +133,8 @@ class _Accounts(Struct, frozen=True):
             mark_known = [Instruction(Opcode.PUT, (name, "known"), 1) for name, _ in pairs if is_inferred]
             return [*mark_known, *(Instruction(Opcode.PUT, name, amount + offset) for name, amount in pairs)]
         if operation.f == "read":
+            if is_malformed(operation):
+                return ALWAYS_FAILS
             if not is_inferred:
                 return [Instruction(Opcode.IS, *pair) for pair in _balances_read(operation)]
             # COUNT and CHANGE apply the rules of `step` for reading and updating an unknown balance.
@@ -166,8 +169,13 @@ def _overdraft_offset(operation: Operation) -> int:
 
 
 def _balances_read(operation: Operation) -> Balances:
-    """Return the balances of a successful read, or () for other operations."""
-    return cast("Balances", operation.output) if operation.f == "read" and operation.outcome == "ok" else ()
+    """Return the balance of each account that a successful read covers, or () for other operations."""
+    if operation.f != "read" or operation.outcome != "ok" or is_malformed(operation):
+        return ()
+    covered, balances = cast("tuple[Value, ...] | None", operation.input), cast("Balances", operation.output)
+    if covered is None or len(covered) == len(balances):
+        return balances
+    return tuple((dict.fromkeys(covered, 0) | dict(balances)).items())
 
 
 def _changes(operation: Operation) -> Balances:
@@ -201,7 +209,9 @@ def blind(operation: Operation, names: Set[Value]) -> Operation | None:
 def anomaly(
     names: Set[Value], culprit: Operation, counterexample: Sequence[Operation], operations: Sequence[Operation]
 ) -> Anomaly:
-    """Name the anomaly if the culprit and another read of all accounts have different totals."""
+    """Name the anomaly if the culprit is malformed, or if it and another read of all accounts differ in total."""
+    if is_malformed(culprit):
+        return "malformed answer", ()
     full_reads = [each for each in (culprit, *counterexample) if each.f == "read" and blind(each, names) is not None]
     if culprit in full_reads:
         total = sum(held for _, held in _balances_read(culprit))
@@ -217,57 +227,3 @@ def _state(accounts: Mapping[Value, Account], in_order: int = 0) -> State:
     if len(accounts) == in_order:
         return tuple(accounts.values())
     return tuple(sorted(accounts.values(), key=lambda account: repr(account[0])))
-
-
-def _normalized(operation: Operation) -> Operation:
-    """Normalize a transfer to (from, to, amount) and a read to (account, balance) pairs, or raise OperationError."""
-    if operation.f == "transfer":
-        return replace(operation, input=_transfer(operation))
-    if operation.f != "read" or operation.outcome != "ok":
-        return operation
-    output, requested = operation.output, operation.input
-    # A read returns [10, 20], {"a": 10, "b": 20} or rows (see `_pair`). Histories store objects as tuples of pairs.
-    if isinstance(output, tuple) and {*map(type, output)} == {int}:
-        return replace(operation, output=tuple(zip(_account_names(requested, len(output)), output, strict=True)))
-    if isinstance(output, tuple):
-        output = tuple(map(_pair, output))
-        if not all(isinstance(each, tuple) and len(each) == 2 for each in output):
-            output = tuple(zip(_account_names(requested, len(output)), output, strict=True))
-        if all(isinstance(each, tuple) and type(each[1]) is int for each in output):
-            pairs = cast("tuple[tuple[Value, int], ...]", output)
-            return replace(operation, output=tuple([(_account(name), held) for name, held in pairs]))
-    what = f"operation {operation.index}: the output of a read must be the balance of each account"
-    raise OperationError(f"{what}, not {operation.output!r}", operation.index)
-
-
-@lru_cache(64)
-def _account_names(requested: Value, number: int) -> Sequence[Value]:
-    """Return the account names for a plain list of balances: the requested accounts, or otherwise 0, 1, …"""
-    return [*map(_account, requested)] if isinstance(requested, tuple) and len(requested) == number else range(number)
-
-
-def _pair(row: Any) -> Value:
-    """Convert a row such as `{"id": 3, "balance": 10}` to (account, balance). Leave other values unchanged."""
-    is_map = type(row) is tuple and len(row) == 2 and all(type(field) is tuple and len(field) == 2 for field in row)
-    names = [stem(str(name)) for name, _ in row] if is_map else []
-    if "balance" not in names:
-        return cast(Value, row)
-    (_, first), (_, second) = row
-    return (second, first) if names[0] == "balance" else (first, second)
-
-
-def _account(name: Value) -> Value:
-    """Convert a decimal account name to an integer, because the keys of JSON objects are always strings."""
-    return int(name) if isinstance(name, str) and name.isdecimal() else name
-
-
-def _transfer(operation: Operation) -> tuple[Value, Value, int]:
-    arguments = operation.input
-    if isinstance(arguments, tuple) and len(arguments) == 3:
-        if all(isinstance(each, tuple) and len(each) == 2 and isinstance(each[0], str) for each in arguments):
-            fields = {stem(name): value for name, value in cast("tuple[tuple[str, Value], ...]", arguments)}
-            arguments = tuple(next((fields[name] for name in names if name in fields), None) for names in FIELDS)
-        if type(arguments[2]) is int and None not in arguments:
-            return _account(arguments[0]), _account(arguments[1]), arguments[2]
-    what = f"operation {operation.index}: the input of a transfer must be two accounts and an amount"
-    raise OperationError(f"{what}, not {operation.input!r}", operation.index)

@@ -7,7 +7,7 @@
 from collections.abc import Hashable, Sequence, Set
 from dataclasses import replace
 from functools import partial
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from msgspec import structs
 
@@ -17,6 +17,7 @@ from splitbrain.histories.operation import Operation, Value
 from .drains import DrainOrderStep
 from .grow_only_sets import are_all_new
 from .model import Adapted, Model, State, Step
+from .model_inference import starts_empty
 from .object_stores import Stored
 from .operation_names import map_operations
 from .queues import COMPILED_STEP
@@ -50,9 +51,13 @@ def adapted_to_counts(model: Model, history: History, counting: Set[str]) -> Ada
         has_number = operation.index in counts or (operation.f in update_names and isinstance(operation.output, int))
         return structs.replace(operation, output=counts.get(operation.index)) if has_number else operation
 
-    return Adapted(
-        _with_count_checks(adapted.model, update_names), map_operations(adapted.history, counted), adapted.notes
-    )
+    counted_history = map_operations(adapted.history, counted)
+    if counting == {"add"} or isinstance(adapted.model.initial, Stored):
+        return Adapted(_with_count_checks(adapted.model, update_names), counted_history, adapted.notes)
+    deletes = {each.index for each in history if each.f == "delete"}
+    # `register:0` starts with a value, whereas `kv:0` only reads a missing key as 0.
+    is_initially_missing = "append" in model.functions and starts_empty(history)
+    return Adapted(_with_existence(adapted.model, deletes, is_initially_missing), counted_history, adapted.notes)
 
 
 def _with_count_checks(model: Model, update_names: Set[str]) -> Model:
@@ -80,6 +85,41 @@ def _with_count_checks(model: Model, update_names: Set[str]) -> Model:
         # `beside` declares what `step` depends on, other than the operation's name and input.
         beside=lambda each: (model.beside(each), has_count(each)),
         describe_state=model.describe_state,
+    )
+
+
+def _with_existence(model: Model, deletes: Set[int], is_initially_missing: bool) -> Model:
+    """Return a key-value model that checks counts. A state also says whether the key exists, or None if unknown.
+
+    The value cannot tell: a key that reads as "" may be missing or empty. `deletes` has the indexes of the deletes,
+    which adaptation may have turned into writes.
+    """
+    counted = _with_count_checks(model, {"append"})
+
+    def has_count(operation: Operation) -> bool:
+        return operation.f in ("put", "write", "delete") and type(operation.output) is int
+
+    def step(state: Any, operation: Operation) -> tuple[Step, ...]:
+        before, existed = state
+        is_delete = operation.index in deletes or (operation.f in ("put", "write") and operation.input is None)
+        steps = counted.step(before, structs.replace(operation, output=None) if has_count(operation) else operation)
+        if has_count(operation):
+            if existed is None:  # The initial value may represent a missing key.
+                existed = False if _value_in(model, before, operation) is None else before != model.initial or None
+            # A delete returns whether the key existed, and a put the opposite.
+            counts = (0, 1) if existed is None else (int(existed == is_delete),)
+            steps = tuple((count, after) for _, after in steps for count in counts)
+        if operation.f in _KEY_UPDATES:
+            return tuple((output, (after, not is_delete)) for output, after in steps)
+        # Other operations, such as a cas, create the key if they change its value.
+        return tuple((output, (after, state[1] if same(after, before) else None)) for output, after in steps)
+
+    return replace(
+        counted,
+        initial=(model.initial, False if is_initially_missing else None),
+        step=step,
+        beside=lambda each: (counted.beside(each), has_count(each), each.index in deletes),
+        describe_state=lambda state: model.describe_state(cast("tuple[State, bool]", state)[0]),
     )
 
 
@@ -122,23 +162,14 @@ def _allowed_counts(model: Model, change: Operation, before: State, after: Any) 
     # `Stored` is the state of an object store.
     if isinstance(before, Stored):
         return {int(before.exists == (change.f == "delete"))}
-    read = structs.replace(change, f="read" if "read" in model.functions else "get", input=None, output=None)
-    # Other states differ by model, so use the output of a read: `step` returns (output, next state) pairs.
-    old: Any = model.step(before, read)[0][0]
-    new: Any = model.step(after, read)[0][0]
+    new = _value_in(model, after, change)
     if change.f == "add":
-        return {len(new) - len(old)}
-    if change.f == "append":
-        # A system may count characters or UTF-8 bytes.
-        return {len(new), len(new.encode(errors="replace")) if isinstance(new, str) else len(new)}
+        return {len(new) - len(_value_in(model, before, change))}
+    # An append. A system may count characters or UTF-8 bytes.
+    return {len(new), len(new.encode(errors="replace")) if isinstance(new, str) else len(new)}
 
-    # A delete returns whether the key existed, and a put the opposite.
-    if old is None:
-        existed = {0}
-    elif before == model.initial:  # The initial value may represent a missing key.
-        existed = {0, 1}
-    else:
-        existed = {1}
-    # Adaptation may have turned a delete into a write of the missing value.
-    is_delete = change.f == "delete" or new is None or after == model.initial
-    return existed if is_delete else {1 - each for each in existed}
+
+def _value_in(model: Model, state: State, change: Operation) -> Any:
+    """Return what a read of the changed key returns. States differ by model, so this asks its `step`."""
+    read = structs.replace(change, f="read" if "read" in model.functions else "get", input=None, output=None)
+    return model.step(state, read)[0][0]

@@ -11,7 +11,7 @@ from splitbrain.histories.history import History
 from splitbrain.histories.initial import as_json, initial_value_of, values_by_key
 from splitbrain.histories.operation import Operation, Value
 
-from .catalogue import by_name
+from .catalogue import by_name, split_bank_argument
 from .model import Adapted, Model, State, Step, unnamed
 from .multi_register import steps
 from .operation_names import functions, map_operations, outputs_of, renamed
@@ -54,8 +54,9 @@ def model_with_initial_values(model: Model, history: History) -> Model:
     text = as_json(history.initial)
     per_key = values_by_key(initial)
     # The name may already have an argument that does not conflict: `bank:overdraft`, or the same initial values.
-    if kind in _MODELS_WITH_ARGUMENT and argument in ("", "overdraft", text):
-        initialized = by_name(f"{kind}:{text}{',overdraft' if argument == 'overdraft' else ''}")
+    argument, options = split_bank_argument(argument) if kind == "bank" else (argument, [])
+    if kind in _MODELS_WITH_ARGUMENT and argument in ("", text):
+        initialized = by_name(",".join((f"{kind}:{text}", *options)))
         may_be_missing = kind in SINGLE_VALUE_MODELS and not functions(history).isdisjoint(("delete", "create"))
         if may_be_missing and per_key is None and not argument:
             return with_missing_keys(initialized, initial)

@@ -12,14 +12,15 @@ from typing import Final, cast
 
 from msgspec import structs
 
-from splitbrain.errors import InvalidResponseError, UsageError
+from splitbrain.errors import UsageError
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
+from ..signatures import Shape, Signature, Signatures
 from . import lock_names
 from .model import ANY, Adapted, Anomaly, Model, State, Step
 from .mutexes import describe
-from .values import format_model_value
+from .operation_names import listed_outputs
 
 LOCK_OPERATIONS: Final = frozenset({"acquire", "release"})
 
@@ -137,8 +138,7 @@ def fenced_mutex() -> Model:
 
     def adapt(model: Model, history: History) -> Adapted:
         adapted = lock_names.by_name(model, history)
-        require_tokens(adapted.history)
-        return adapted
+        return structs.replace(adapted, model=replace(model, signatures=token_signatures(adapted.history)))
 
     model = _owned_lock_model(
         "fenced-mutex", (None, None), step, format_state, "a lock; acquire → an increasing fencing token"
@@ -146,16 +146,15 @@ def fenced_mutex() -> Model:
     return replace(model, adapt=adapt)
 
 
-def require_tokens(history: History) -> None:
-    """Raise InvalidResponseError if some acquires returned a fencing token and others a different kind of value."""
-    with_output = [each for each in history if each.f == "acquire" and each.outcome == "ok" and each.output is not None]
-    others = [each for each in with_output if token(each) is None]
-    if 0 < len(others) < len(with_output):
-        why = (
-            f"acquire returned {format_model_value(others[0].output)}, "
-            "but other acquires returned an integer fencing token"
-        )
-        raise InvalidResponseError(f"operation {others[0].index}: {why}", others[0].index)
+def token_signatures(history: History) -> Signatures:
+    """If some acquire returned a fencing token, require a token or nothing from the others."""
+    has_tokens = any(_token_in(output) is not None for output in listed_outputs(history, "acquire"))
+    return {"acquire": Signature(output=_Token("an integer fencing token"))} if has_tokens else {}
+
+
+class _Token(Shape):
+    def fits(self, value: Value) -> bool:
+        return value is None or _token_in(value) is not None
 
 
 TOKEN_FIELDS = ("fence", "token", "fencing-token", "fencing_token")
@@ -164,7 +163,10 @@ TOKEN_FIELDS = ("fence", "token", "fencing-token", "fencing_token")
 
 def token(operation: Operation) -> int | None:
     """Return an acquire's fencing token, if any: an integer result, or an integer field named in `TOKEN_FIELDS`."""
-    output: Value = operation.output if operation.f == "acquire" and operation.outcome == "ok" else None
+    return _token_in(operation.output) if operation.f == "acquire" and operation.outcome == "ok" else None
+
+
+def _token_in(output: Value) -> int | None:
     if isinstance(output, tuple):
         fields = [each for each in output if isinstance(each, tuple) and len(each) == 2 and each[0] in TOKEN_FIELDS]
         output = fields[0][1] if fields else None

@@ -5,18 +5,20 @@ same list with the read values filled in. A transaction is atomic, so linearizab
 """
 
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace as with_fields
 from typing import Final, cast
 
 from msgspec.structs import replace
 
-from splitbrain.errors import InvalidResponseError, OperationError
+from splitbrain.errors import OperationError
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
+from ..signatures import Signature
 from .bytecode import ALWAYS_FAILS, CompiledStep, Elements, Instruction, Opcode, as_elements
 from .model import ANY, Adapted, Model, State, Step
 from .step_kinds import kind
-from .transaction_responses import unrequested_step
+from .transaction_responses import step_mismatch
 from .values import canonical, format_model_value, same
 
 type MicroOperation = tuple[str, Value, Value]
@@ -159,8 +161,7 @@ def is_transaction(value: Value) -> bool:
 def by_component(model: Model, history: History) -> Adapted:
     """Set each transaction's key to its connected component: the keys that transactions link to its own.
 
-    Components are independent, so they are checked separately. Raise InvalidResponseError if a response has a step that
-    was not requested, and OperationError if all transactions are empty.
+    Components are independent, so they are checked separately. Raise OperationError if all transactions are empty.
     """
     if len(history) and not any(map(steps, history)):
         raise OperationError("no transaction has any step, so there is nothing to check", history[0].index)
@@ -175,8 +176,6 @@ def by_component(model: Model, history: History) -> Adapted:
         return key
 
     for operation in history.operations:
-        if operation.outcome == "ok" and (why := unrequested_step(operation.input, operation.output)):
-            raise InvalidResponseError(f"operation {operation.index}: {why}", operation.index)
         own = [(canonical(key), key) for _, key, _ in steps(operation)]
         names.update(own)
         for key, _ in own:
@@ -191,4 +190,5 @@ def by_component(model: Model, history: History) -> Adapted:
             own = steps(operation)
             yield replace(operation, key=component_keys[root(canonical(own[0][1]))] if own else None)
 
-    return Adapted(model, history.with_operations(keyed()))
+    signatures = dict.fromkeys(model.functions, Signature(mismatch=step_mismatch(history)))
+    return Adapted(with_fields(model, signatures=signatures), history.with_operations(keyed()))

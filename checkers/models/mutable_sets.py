@@ -6,23 +6,28 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from splitbrain.errors import HistoryError, InvalidResponseError, UsageError
+from splitbrain.errors import HistoryError, UsageError
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
-from splitbrain.support.advice import Advice, spelled
+from splitbrain.support.advice import spelled
 
+from ..signatures import BOOLEAN, BOOLEAN_OR_NIL, Signature
 from . import grow_only_sets
 from .bytecode import ALWAYS_FAILS, CompiledStep, Instruction, Opcode
 from .model import Adapted, Anomaly, Model, Step, unnamed
 from .operation_names import functions, have_no_input, map_operations
 from .step_kinds import kind, kind_of
-from .values import canonical, format_model_value, same
+from .values import canonical, same
 
 _CHANGES: Final = ("add", "remove")
+_SIGNATURES: Final = {
+    "contains": Signature(output=BOOLEAN),
+    **dict.fromkeys(_CHANGES, Signature(output=BOOLEAN_OR_NIL)),
+}
 
 
 def adapt(model: Model, history: History) -> Adapted:
-    """Build the model for the history. Raise InvalidResponseError for a response that is not a boolean."""
+    """Build the model for the history."""
     # grow_only_sets.py passes its model here. Initial values per key replace its step, which removes the label.
     if kind_of(model) != "set":
         raise UsageError(
@@ -44,6 +49,7 @@ def adapt(model: Model, history: History) -> Adapted:
         observes=_observes,
         agrees=_agrees,
         describe_state=model.describe_state,
+        signatures=_SIGNATURES,
     )
     if "read" in functions(history):
         return Adapted(replace_data(whole, narrowed=model.narrowed, anomaly=_anomaly), history)
@@ -64,17 +70,7 @@ def _with_booleans(history: History) -> History:
             return operation
         if operation.f in echoing or (operation.f in _CHANGES and operation.output is None):
             return replace(operation, output=None)
-        if operation.output not in (0, 1):
-            what = (
-                f"operation {operation.index}: {operation.f} returns {format_model_value(operation.output)}, "
-                "not true or false"
-            )
-            options = Advice("--fields output=NAME or --answers", "fields='output=NAME' or answers=")
-            raise InvalidResponseError(
-                f"{what}: name its response with {options}",
-                operation.index,
-            )
-        return replace(operation, output=bool(operation.output))
+        return replace(operation, output=bool(operation.output)) if operation.output in (0, 1) else operation
 
     return map_operations(history, normalized)
 

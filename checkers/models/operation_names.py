@@ -13,7 +13,15 @@ from typing import Final
 from msgspec.structs import replace
 
 from splitbrain.errors import UsageError
-from splitbrain.histories.column_functions import distinct, distinct_values, group_equal_rows, rows_with, take_rows
+from splitbrain.histories.column_functions import (
+    distinct,
+    distinct_values,
+    filter_rows,
+    group_equal_rows,
+    rows_with,
+    scatter,
+    take_rows,
+)
 from splitbrain.histories.columns import OUTCOMES, Columns
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
@@ -115,6 +123,27 @@ def with_values(history: History, transform: Callable[[Operation], Operation]) -
             columns, input=take_rows(input_ids, group_of_row), output=take_rows(output_ids, group_of_row), values=values
         )
     )
+
+
+def with_inputs_by_key(history: History, f: str, inputs_by_key: Mapping[Value, Value]) -> History:
+    """Give each successful operation named `f` that has no input the one for its key."""
+    if not history.is_whole:
+        return map_operations(
+            history,
+            lambda each: (
+                replace(each, input=inputs_by_key[each.key])
+                if (each.f, each.outcome, each.input) == (f, "ok", None)
+                else each
+            ),
+        )
+    columns = history.columns
+    rows = filter_rows(filter_rows(_rows_of(columns, {f}), columns.outcome, {OK}), columns.input, {0})
+    keys = take_rows(columns.key, rows)
+    group_of_row, first_rows = group_equal_rows(keys)
+    values = [*columns.values, *(inputs_by_key[columns.values[key]] for key in take_rows(keys, first_rows))]
+    input_ids = columns.input[:]
+    scatter(input_ids, rows, take_rows(array("i", range(len(columns.values), len(values))), group_of_row))
+    return history.with_columns(replace(columns, input=input_ids, values=values))
 
 
 def with_standard_names(history: History, user_names: Mapping[str, str], known: Set[str] = frozenset()) -> History:

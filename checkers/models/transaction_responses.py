@@ -1,33 +1,84 @@
-"""Checks that a transaction's response repeats the requested steps. Only their results may be new."""
+"""Checks that a transaction's response repeats the requested steps.
 
+    request     [["w", "x", 1], ["r", "y", null]]
+    response    [["w", "x", 1], ["r", "y", 5]]        correct: it only fills in a null
+                [["w", "x", 1], ["r", "z", 5]]        malformed: another key
+                [["r", "y", 5]]                       malformed, unless no response of the history lists its writes
+
+`histories/transactions/_native/reader.hpp` accepts only the first form, and leaves all others to this module.
+"""
+
+from collections.abc import Callable, Sequence
+from functools import partial
+from itertools import zip_longest
+from typing import Any, Final
+
+from splitbrain.histories.history import History
 from splitbrain.histories.operation import Value
+from splitbrain.histories.transactions.columns import APPEND, IF_EMPTY, READS, SCAN, WRITES
+from splitbrain.histories.transactions.step_lists import QUERIES, STEPS, are_steps
 
 from .values import format_model_value
 
-STEPS_WITH_RESULTS = ("r", "s", "d")
-"""The first letters of the steps whose values are results: reads, scans and deletes."""
+_SYNONYMS: Final = {**dict.fromkeys(READS, "r"), **dict.fromkeys((*WRITES, IF_EMPTY), "w")}
+_FUNCTIONS: Final = {name: _SYNONYMS.get(f, f) for name, f in STEPS.items()}
 
 
-def unrequested_step(request: Value, response: Value) -> str:
-    """Describe the first step of the response that was not requested, or return "" if there is none.
+def step_mismatch(history: History) -> Callable[[Value, Value], str]:
+    """Return a function that says how a response in this history differs from its request, or "" if it does not."""
+    columns = history.columns
+    responses = filter(are_steps, map(columns.values.__getitem__, columns.output))
+    lists_writes = any(STEPS[step[0]] not in QUERIES for response in responses for step in response)  # type: ignore
+    return partial(_mismatch, lists_writes)
 
-    Steps may be omitted or reordered, and a requested write of nil matches any value.
-    """
-    if not isinstance(request, tuple) or not isinstance(response, tuple) or response == request:
+
+def _mismatch(lists_writes: bool, request: Any, response: Any) -> str:
+    if not are_steps(response):
+        only_writes = are_steps(request) and not any(STEPS[step[0]] in QUERIES for step in request)
+        is_acknowledgement = only_writes and (not lists_writes or response in (True, "ok", "OK"))
+        if response is None or (is_acknowledgement and not isinstance(response, tuple)):
+            return ""
+        return f'the response must be a list of steps like ["r", "x", 1], not {format_model_value(response)[:80]}'
+    if not request or not are_steps(request):  # The response defines the steps.
         return ""
-    requested = {*map(_normalized, request)} - {None}
-    if not requested:
+    if len(request) == len(response) and all(map(_repeats, request, response, strict=True)):
         return ""
-    for step in response:
-        returned = _normalized(step)
-        if returned is None or requested.isdisjoint({returned, (*returned[:2], str(None))}):
-            return f"the response contains the step {format_model_value(step)}, which was not requested"
+
+    if all(STEPS[step[0]] in QUERIES for step in response):
+        optional = {IF_EMPTY} if lists_writes else {*STEPS.values()} - QUERIES
+        request = [step for step in request if STEPS[step[0]] not in optional]
+    if len(request) == len(response) and all(map(_repeats, _by_key(request), _by_key(response), strict=True)):
+        return ""
+    for requested, returned in zip_longest(request, response):
+        if returned is None:
+            return f"the response lacks the step {format_model_value(requested)}"
+        if requested is None:
+            return f"the response has the extra step {format_model_value(returned)}"
+        if not _repeats(requested, returned):
+            return f"the response has the step {format_model_value(returned)} for {format_model_value(requested)}"
     return ""
 
 
-def _normalized(step: Value) -> tuple[str, str, str] | None:
-    """Return a step's initial letter, key and written value as strings, or None if it is not a step."""
-    if not isinstance(step, tuple) or len(step) < 2:
-        return None
-    f = str(step[0]).lstrip(":")[:1]
-    return f, str(step[1]), str(None if f in STEPS_WITH_RESULTS or len(step) == 2 else step[2])
+def _repeats(requested: Sequence[Any], returned: Sequence[Any]) -> bool:
+    """Return whether two steps have the same function, key and written value. A requested null matches anything."""
+    f = _FUNCTIONS[requested[0]]
+    if f != _FUNCTIONS[returned[0]]:
+        return False
+    if requested[1] not in (returned[1], None):
+        return f == SCAN and _is_within(returned[1], requested[1])
+    return f not in ("w", APPEND) or requested[2:3] in (returned[2:3], (None,), ())
+
+
+def _is_within(covered: Any, requested: Any) -> bool:
+    """Return whether a scan stopped early, as at a `LIMIT`. A range is (low, high), perhaps with a predicate."""
+    match covered, requested:
+        case (low, high, *predicate), (lowest, highest, *requested_predicate) if predicate == requested_predicate:
+            is_low_within = lowest is None or (type(low) is type(lowest) and low >= lowest)
+            is_high_within = highest is None or (type(high) is type(highest) and high <= highest)
+            return is_low_within and is_high_within
+    return False
+
+
+def _by_key(steps: Sequence[Any]) -> list[Any]:
+    """Group the steps by key, because a client may list the results of different keys in any order."""
+    return sorted(steps, key=lambda step: repr(step[1]))

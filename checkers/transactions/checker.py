@@ -20,8 +20,7 @@ from splitbrain.support.garbage_collection import without_collector
 from ..checker import Budget, Checker
 from ..consistency.clients import SPLIT_SESSIONS_REASON, missing_clients_reason, rejoin_sessions
 from ..linearizability.remaining_budget import Deadline
-from ..models.transaction_responses import unrequested_step
-from ..signatures import Signature, Signatures
+from ..signatures import Signatures
 from ..time_limit import TooLongError, in_time, time_limit
 from ..verdict import Validity, Verdict
 from .levels import (
@@ -59,8 +58,6 @@ class Isolation:
     """
 
     level: str = ""
-    echoed: bool = False
-    """Whether a response must repeat the request's steps. Otherwise the response defines them, as in Elle's files."""
     _is_default: bool = field(default=False, init=False, repr=False)
 
     def __post_init__(self) -> None:
@@ -74,8 +71,7 @@ class Isolation:
         return self.level
 
     def signatures(self, history: History) -> Signatures:
-        declared = signatures_in(history)
-        return {**declared, "txn": Signature(mismatch=unrequested_step)} if self.echoed else declared
+        return signatures_in(history)
 
     def check(self, history: History, budget: Budget) -> Verdict:
         """Check the history's transactions. The budget limits the searches that registers need."""

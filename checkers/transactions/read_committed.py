@@ -23,7 +23,6 @@ from ..checker import Budget, Checker
 from ..data_types.final_reads import convergence_doubts, split_by_key
 from ..data_types.replicated_registers import ReplicatedRegister, diverged_or_lost
 from ..findings import Doubt, ValueAnomaly, verdict
-from ..models.transaction_responses import unrequested_step
 from ..models.values import canonical
 from ..signatures import Shape, Signature, Signatures
 from ..ties import allows_for_ties
@@ -49,7 +48,7 @@ class _ReadCommitted:
     name: str = LEVEL
 
     def signatures(self, history: History) -> Signatures:
-        return {"txn": Signature(REQUEST, RESPONSE, mismatch=unrequested_step)}
+        return {"txn": Signature(REQUEST, RESPONSE)}
 
     @allows_for_ties
     def check(self, history: History, budget: Budget) -> Verdict:

@@ -12,11 +12,11 @@ into `columns.values`. An *open read* is one that several writes could explain.
 from array import array
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from functools import partial
-from typing import Any, Final, cast
+from typing import Any, Final
 
 from msgspec.structs import replace
 
-from splitbrain.errors import OperationError
+from splitbrain.errors import InvalidResponseError, OperationError
 from splitbrain.histories.column_functions import first_overlap
 from splitbrain.histories.columns import NEVER, OUTCOMES, Columns
 from splitbrain.histories.history import History
@@ -40,6 +40,7 @@ from splitbrain.histories.transactions.step_lists import QUERIES, STEPS, are_ste
 lazy from splitbrain.histories.transactions.assembly import Assembly
 lazy from splitbrain.histories.transactions.reader import from_columns
 
+from ..models.transaction_responses import step_mismatch
 from ..models.values import canonical, format_model_value
 from ..signatures import Shape, Signature, Signatures
 from ..ties import overlapping_positions
@@ -73,7 +74,8 @@ class _Steps(Shape):
 def transactions_of(history: History, spent: Callable[[], bool] = lambda: False) -> Transactions:
     """The transactions of a history in columns; other operations are left out.
 
-    Raises HistoryError for a transaction that is not a list of steps, and TooLongError once `spent()`.
+    Raises HistoryError for a transaction that is not a list of steps, InvalidResponseError for a response that does
+    not repeat its request, and TooLongError once `spent()`.
     """
     known = vars(history).get("transactions")  # Set if the loader built the columns directly.
     if isinstance(known, Transactions):
@@ -111,7 +113,7 @@ def _assembled(history: History, *, phantoms: bool, expanded: bool = False) -> T
         rows = [
             row for row, f in enumerate(columns.f) if f in txn_name_ids or are_steps(columns.values[columns.input[row]])
         ] or rows
-    reader = _Reader(columns, rows, history.initial, phantoms=phantoms, expanded=expanded)
+    reader = _Reader(history, rows, phantoms=phantoms, expanded=expanded)
 
     # Register all transactions, and then add their steps. With `coarse` times, equal timestamps are concurrent.
     assembly = Assembly(reader.registers)
@@ -194,16 +196,10 @@ def _in_response_order(assembly: Assembly) -> list[int]:
 class _Reader:
     """Extracts each transaction's steps from its response, or from its request if there is no response."""
 
-    def __init__(
-        self,
-        columns: Columns,
-        rows: Sequence[int],
-        initial: Value,
-        *,
-        phantoms: bool,
-        expanded: bool,
-    ) -> None:
-        self.columns = columns
+    def __init__(self, history: History, rows: Sequence[int], *, phantoms: bool, expanded: bool) -> None:
+        self.columns = columns = history.columns
+        self._mismatch = step_mismatch(history)
+        initial = history.initial
         self.initial = None if initial == () else initial
         self.initial_of = values_by_key(initial)
         requests: Any = () if initial is None else filter(are_steps, (columns.values[columns.input[r]] for r in rows))
@@ -266,27 +262,27 @@ class _Reader:
         columns = self.columns
         request = columns.values[columns.input[row]]
         response = columns.values[columns.output[row]]
-        has_response = columns.outcome[row] == OK and response is not None
-        steps = response if has_response else request
-        if not are_steps(steps):
+        if columns.outcome[row] == OK and (mismatch := self._mismatch(request, response)):
+            raise InvalidResponseError(f"operation {row}: {mismatch}", row)
+        has_response = columns.outcome[row] == OK and isinstance(response, tuple)
+        if not has_response and not are_steps(request):
             raise OperationError(
                 f'operation {row}: a transaction must be a list of steps like ["r", "x", null] and ["append", "x", 1], '
-                f"not {format_model_value(steps)[:80]}",
+                f"not {format_model_value(request)[:80]}",
                 row,
             )
-        normalized = self._normalized(steps)
-        if columns.outcome[row] != OK or (
-            has_response and (not are_steps(request) or len(cast("Any", request)) <= len(normalized))
-        ):
-            return normalized
-        # The response omits steps. If it has all reads, take the other steps from the request.
-        requested = self._normalized(request)
-        reads = [step for step in normalized if has_response and step[0] in QUERIES]
-        if [step[1] for step in reads] == [step[1] for step in requested if step[0] in QUERIES]:
-            results = iter(reads)
-            return [next(results) if step[0] in QUERIES else step for step in requested]
-        self.omitted = self.omitted or f"operation {row} is ok, but lacks the results of its reads"
-        return [step for step in requested if step[0] not in QUERIES]
+        steps = self._normalized(response if has_response else request)
+        if columns.outcome[row] != OK:
+            return steps
+        if not has_response:
+            if any(step[0] in QUERIES for step in steps):
+                self.omitted = self.omitted or f"operation {row} is ok, but lacks the results of its reads"
+            return [step for step in steps if step[0] not in QUERIES]
+        if not isinstance(request, tuple) or len(request) <= len(steps) or not are_steps(request):
+            return steps
+        # The response has only the reads, so the writes come from the request.
+        results = iter(steps)
+        return [next(results) if step[0] in QUERIES else step for step in self._normalized(request)]
 
     def _normalized(self, steps: Any) -> list[Any]:
         """Give each step its standard name, and None as its value if it has none."""

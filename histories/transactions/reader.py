@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from splitbrain.support import native
 
-from ..column_functions import GREATER, compare_columns, rows_by_time, rows_with, scatter, take_rows
+from ..column_functions import rows_by_time, rows_with, scatter, take_rows
 from ..columns import NEVER, Columns
 from ..formats.detect import is_edn
 from ..formats.rows.lazy_values import LazyValues
@@ -72,7 +72,8 @@ def from_columns(columns: Columns, calls: array[int], returns: array[int]) -> Tr
     """Convert a loaded history without initial values. `calls` and `returns` are the positions of its events.
 
     Return None unless all operations are transactions with undecoded steps and unique writes, and exactly the committed
-    ones have responses. The result then equals that of `assembly.py`, apart from `coarse` and `unawaited`.
+    ones have responses, which repeat their requests. The result then equals that of `assembly.py`, apart from `coarse`
+    and `unawaited`.
     """
     values = columns.values
     committed, others = rows_with(columns.outcome, {OK}), rows_with(columns.outcome, {FAIL, INFO})
@@ -82,14 +83,13 @@ def from_columns(columns: Columns, calls: array[int], returns: array[int]) -> Tr
         return None
     step_ids = columns.output[:]
     scatter(step_ids, others, take_rows(columns.input, others))
-    requested, recorded = (take_rows(values.step_counts, ids) for ids in (columns.input, step_ids))
-    if rows_with(requested, {0}) or GREATER in compare_columns(requested, recorded):  # A response may omit steps.
+    if any(rows_with(take_rows(values.step_counts, ids), {0}) for ids in (columns.input, step_ids)):
         return None
 
     # The committed transactions are stored first, in the order of their responses.
     order = take_rows(committed, rows_by_time(array("q", take_rows(returns, committed)))) + others
-    starts = take_rows(values.starts, step_ids)
-    native_result = _plain.read_step_lists(values.text, starts.tobytes(), columns.outcome.tobytes(), order.tobytes())
+    starts, requests = (take_rows(values.starts, ids).tobytes() for ids in (step_ids, columns.input))
+    native_result = _plain.read_step_lists(values.text, starts, requests, columns.outcome.tobytes(), order.tobytes())
     if not native_result:
         return None
     returns = returns[:]

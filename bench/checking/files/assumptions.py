@@ -14,10 +14,12 @@ from msgspec.structs import replace
 
 from splitbrain.checkers import transactions
 from splitbrain.checkers.models import Model, by_name
+from splitbrain.checkers.models.bank_reads import may_have_partial_reads
 from splitbrain.checkers.models.initial_values import SINGLE_VALUE_MODELS
 from splitbrain.checkers.models.model_inference import may_have_versions
 from splitbrain.checkers.models.operation_names import functions
 from splitbrain.checkers.models.values import canonical, format_model_value, is_default
+from splitbrain.checkers.unread_writes import is_from_jepsen
 from splitbrain.checkers.verdict import Verdict
 from splitbrain.histories.formats.inference.queues import PUT_AND_GET_SUBJECT, count_signs_of_a_queue
 from splitbrain.histories.history import History
@@ -32,6 +34,7 @@ from splitbrain.support.shell import quote
 
 from .ambiguous_input import Alternative
 from .checker_choice import CheckerChoice
+from .options import CheckOptions
 
 _MAX_LISTED_KEYS: Final = 10
 """The maximum number of keys whose initial values are listed in a suggested option."""
@@ -138,6 +141,25 @@ def assumption_about_keyed_queues(choice: CheckerChoice, history: History, store
     asks_if = ("valid",) if is_likely else ()
     return Assumption(
         PUT_AND_GET_SUBJECT, taken, other, store, asks_if=asks_if, model=by_name("queue"), has_note=not is_likely
+    )
+
+
+def assumption_about_bank_reads(choice: CheckerChoice, options: CheckOptions) -> Assumption | None:
+    """Question whether a read without an input covers the whole bank, as it does in Jepsen's tests."""
+    name = choice.model.name if choice.model and not choice.model.is_own else ""
+    if name.partition(":")[0] != "bank" or "whole" in name or "partial" in name:
+        return None
+    if is_from_jepsen(choice.history) or not may_have_partial_reads(choice.history):
+        return None
+    whole_name, partial_name = (f"{name}{',' if ':' in name else ':'}{option}" for option in ("whole", "partial"))
+    return Assumption(
+        "the accounts that a read covers",
+        ("all", _model_option(whole_name)),
+        ("only those that it returned", _model_option(partial_name)),
+        options.store,
+        options.initial,
+        model=by_name(partial_name),
+        has_note=False,
     )
 
 

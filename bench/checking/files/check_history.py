@@ -84,6 +84,7 @@ lazy from ...storage.run_directory import read_record
 lazy from ..guarded_checker import error_verdict
 lazy from .ambiguous_input import Alternative, Comparison, InterpretationGrade, compare_interpretations
 lazy from .assumptions import (
+    assumption_about_bank_reads,
     assumption_about_deletes,
     assumption_about_keyed_queues,
     assumption_about_priorities,
@@ -306,6 +307,7 @@ class _Check(Struct, frozen=True):
             return self.unknown_result(result.history, result.field_mapping, f"{reason} ({verdict.reason})"), ()
         options = self.options
         assumption = assumption_about_deletes(result.choice, result.history, options.store)
+        assumption = assumption or assumption_about_bank_reads(result.choice, options)
         if assumption is None and options.initial is None:
             assumption = assumption_about_versions(result.choice, result.history, options.store)
             assumption = assumption or assumption_about_priorities(result.choice, history, options.store)

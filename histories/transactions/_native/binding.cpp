@@ -70,15 +70,15 @@ struct ArrayArgument {
 PyObject* read_step_lists(PyObject*, PyObject* arguments) {
     const char* text;
     Py_ssize_t size;
-    ArrayArgument<int64_t> starts;
+    ArrayArgument<int64_t> starts, requests;
     ArrayArgument<uint8_t> outcomes;
     ArrayArgument<int32_t> order;
-    if (!PyArg_ParseTuple(arguments, "y#y#y#y#", &text, &size, &starts.data, &starts.bytes, &outcomes.data,
-                          &outcomes.bytes, &order.data, &order.bytes))
+    if (!PyArg_ParseTuple(arguments, "y#y#y#y#y#", &text, &size, &starts.data, &starts.bytes, &requests.data,
+                          &requests.bytes, &outcomes.data, &outcomes.bytes, &order.data, &order.bytes))
         return nullptr;
     return guarded([&] {
         const auto parse = [&](auto& reader, const auto& check_signals) {
-            reader.read_step_lists(starts.view(), outcomes.view(), order.view(), check_signals);
+            reader.read_step_lists(starts.view(), requests.view(), outcomes.view(), order.view(), check_signals);
         };
         return columns_in<Notation::json>({text, static_cast<size_t>(size)}, parse);
     });

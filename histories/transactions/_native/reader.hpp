@@ -8,6 +8,7 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <unordered_map>
 #include <utility>
 
@@ -75,8 +76,8 @@ public:
             skip_space();
         }
         // The whole file must be consumed, and at least one transaction must have a step.
-        require(cursor_ == end_ &&
-                std::any_of(request_steps_.begin(), request_steps_.end(), [](int32_t steps) { return steps > 0; }));
+        const auto has_steps = [](uint64_t request) { return request != Digest().hash; };
+        require(cursor_ == end_ && std::any_of(requests_.begin(), requests_.end(), has_steps));
         // Transactions that are not ok have unknown reads, so add only their writes.
         for (int32_t t = 0; t < static_cast<int32_t>(builder.outcome.size()); ++t)
             if (builder.outcome[t] != ok) read_steps(t, builder.steps[t].begin);
@@ -84,14 +85,17 @@ public:
     }
 
     // Reads only the steps of a history that was loaded in another way, in this order of transactions. `starts` has the
-    // offset of each transaction's steps. The caller has the processes and the positions of the events.
-    void read_step_lists(ArrayView<int64_t> starts, ArrayView<uint8_t> outcomes, ArrayView<int32_t> order,
-                         const std::function<void()>& check_signals) {
+    // offset of each transaction's steps, and `requests` that of its request. The caller has the processes and the
+    // positions of the events.
+    void read_step_lists(ArrayView<int64_t> starts, ArrayView<int64_t> requests, ArrayView<uint8_t> outcomes,
+                         ArrayView<int32_t> order, const std::function<void()>& check_signals) {
         for (const uint8_t outcome : outcomes) builder.outcome[builder.add_transaction(0, 0, {})] = outcome;
         for (const int32_t t : order) {
-            require(static_cast<size_t>(t) < std::min(starts.size, outcomes.size) &&
-                    static_cast<uint64_t>(starts[t]) < data_.size());
-            read_steps(t, starts[t]);
+            require(static_cast<size_t>(t) < std::min({starts.size, requests.size, outcomes.size}) &&
+                    static_cast<uint64_t>(starts[t]) < data_.size() &&
+                    static_cast<uint64_t>(requests[t]) < data_.size());
+            const uint64_t response = read_steps(t, starts[t]);
+            require(starts[t] == requests[t] || response == digest_at(data_.data() + requests[t]));
             if (++event_count_ % events_per_signal_check == 0) check_signals();
         }
         require(builder.are_writes_unique());
@@ -120,10 +124,27 @@ private:
         unsupported_field = 1024
     };
 
+    // A hash of the functions, keys and written values of a transaction's steps (64-bit FNV-1a). A response must have
+    // the same one as its request.
+    struct Digest {
+        uint64_t hash = 14695981039346656037u;
+
+        void add(Text part) {
+            for (const char c : part) mix(static_cast<uint8_t>(c));
+            mix(0);  // No part contains a zero byte.
+        }
+        void add_step(Text f, Text key, Text written) {
+            mix(static_cast<uint8_t>(f[0]));  // The first letter identifies "r", "read", "w", "write" and "append".
+            add(key);
+            add(written);
+        }
+        void mix(uint8_t byte) { hash = (hash ^ byte) * 1099511628211u; }
+    };
+
     struct Event {
         int fields = 0;
-        // The number of steps in the request, once they are checked.
-        int32_t steps = -1;
+        // The digests of the request and the response, once their steps are checked.
+        std::optional<uint64_t> request, response;
         Type type = Type::none;
         Outcome outcome = info;
         int64_t process = 0, operation = -1, index = -1, time = no_time;
@@ -149,27 +170,28 @@ private:
         return {begin, static_cast<size_t>(cursor_ - begin)};
     }
 
-    // Skips the steps of a request. Returns how many there are.
-    int32_t skip_steps() {
-        int32_t count = 0;
+    // Skips the steps of a request. Returns their digest.
+    uint64_t skip_steps() {
+        Digest digest;
         expect('[');
-        for (bool first = true; has_next(']', first); ++count) {
+        for (bool first = true; has_next(']', first);) {
             expect('[');
             const Text f = read_name();
             const bool reads = f == "r" || f == "read";
             require(reads || f == "append" || f == "w" || f == "write");
             if (!is_edn) expect(',');
-            read_atom();
+            const Text key = read_atom();
             if (!is_edn) expect(',');
+            digest.add_step(f, key, reads ? Text() : read_atom());
             if (reads && peek() == '[') {
                 ++cursor_;
                 for (bool first_element = true; has_next(']', first_element);) read_atom();
-            } else if (!reads || !consume_null()) {
+            } else if (reads && !consume_null()) {
                 read_atom();
             }
             expect(']');
         }
-        return count;
+        return digest.hash;
     }
 
     void skip_space() {
@@ -339,9 +361,9 @@ private:
                 const bool is_ok = event.type == Type::completed && event.outcome == ok;
                 if (by_client && is_ok && *cursor_ == '[' && transaction < 0) {
                     transaction = complete(event);
-                    read_steps(transaction, cursor_ - data_.data());
+                    event.response = read_steps(transaction, cursor_ - data_.data());
                 } else if (by_client && !is_splitbrain && event.type == Type::invoke) {
-                    event.steps = skip_steps();
+                    event.request = skip_steps();
                 } else {
                     skip_value();
                 }
@@ -350,7 +372,7 @@ private:
                 event.add(input_field);
                 peek();
                 event.input = cursor_;
-                event.steps = skip_steps();
+                event.request = skip_steps();
                 event.input_text = Text(event.input, static_cast<size_t>(cursor_ - event.input));
             } else if (field == "error") {
                 event.add(error_field);
@@ -388,12 +410,12 @@ private:
         return (event.fields & required) == required && !event.has(forbidden);
     }
 
-    // Validates steps that were skipped earlier, and returns their number.
-    int32_t count_steps_at(const char* steps) {
+    // Validates steps that were skipped earlier, and returns their digest.
+    uint64_t digest_at(const char* steps) {
         const char* saved = std::exchange(cursor_, steps);
-        const int32_t count = skip_steps();
+        const uint64_t digest = skip_steps();
         cursor_ = saved;
-        return count;
+        return digest;
     }
 
     // Adds a client's event to the columns. `transaction` is -1 unless the response has already been added.
@@ -412,7 +434,7 @@ private:
             // Jepsen uses `value` for requests and responses alike, and it was stored as the output.
             const char* input = is_splitbrain ? event.input : event.output;
             require(input && *input == '[');
-            request_steps_.push_back(event.steps >= 0 ? event.steps : count_steps_at(input));
+            requests_.push_back(event.request ? *event.request : digest_at(input));
             const int64_t offset = input - data_.data();
             // Only the offset of the steps is stored now. They are added once the outcome is known.
             const int32_t t = builder.add_transaction(event.process, next_position(), {offset, offset});
@@ -429,15 +451,16 @@ private:
             outputs.emplace_back();
             return;
         }
+        std::optional<uint64_t> response = event.response;
         if (transaction < 0) {
             transaction = complete(event);
             // Without an output, use the request's steps, which must then all be writes.
             if (event.outcome == ok) {
                 if (event.output && *event.output == '[') {
-                    read_steps_at(transaction, event.output);
+                    response = read_steps_at(transaction, event.output);
                 } else {
                     require(!event.output || event.output_text == (is_edn ? "nil" : "null"));
-                    read_steps_at(transaction, data_.data() + builder.steps[transaction].begin);
+                    response = read_steps_at(transaction, data_.data() + builder.steps[transaction].begin);
                     for (int32_t step = builder.steps_begin[transaction]; step < builder.steps_end[transaction]; ++step)
                         require(builder.kind[step] == write);
                 }
@@ -448,14 +471,13 @@ private:
         require(completed[transaction] >= invoked[transaction]);
         if (event.outcome == ok) {
             outputs[transaction] = span_of(event.output_text);
-            // The response must have as many steps as the request.
-            require(request_steps_[transaction] == builder.steps_end[transaction] - builder.steps_begin[transaction]);
+            require(response == requests_[transaction]);
         }
         // Jepsen's value repeats the request, or is an error keyword.
         Text error_text = event.error;
         if (event.outcome != ok && event.output && event.output_text != (is_edn ? "nil" : "null")) {
             if (*event.output == '[') {
-                count_steps_at(event.output);  // only to validate them
+                digest_at(event.output);  // only to validate them
             } else {
                 require(is_edn && *event.output == ':' && error_text.empty());
                 error_text = event.output_text;
@@ -491,14 +513,16 @@ private:
         return sparse_pending_.try_emplace(process, idle).first->second;
     }
 
-    void read_steps_at(int32_t t, const char* steps) {
+    uint64_t read_steps_at(int32_t t, const char* steps) {
         const char* saved = cursor_;
-        read_steps(t, steps - data_.data());
+        const uint64_t digest = read_steps(t, steps - data_.data());
         cursor_ = saved;
+        return digest;
     }
 
-    // Adds the steps at the offset `begin`. Unless the transaction is ok, only its writes are added.
-    void read_steps(int32_t t, int64_t begin) {
+    // Adds the steps at the offset `begin`, and returns their digest. Unless it is ok, only the writes are added.
+    uint64_t read_steps(int32_t t, int64_t begin) {
+        Digest digest;
         cursor_ = data_.data() + begin;
         builder.open(t);
         const bool is_ok = builder.outcome[t] == ok;
@@ -509,18 +533,22 @@ private:
             if (!is_edn) expect(',');
             const Text key = read_atom();
             if (!is_edn) expect(',');
+            const bool reads = f == "r" || f == "read";
+            const Text written = reads ? Text() : read_atom();
+            digest.add_step(f, key, written);
             if (f == "append") {
-                builder.append(builder.key_of(key), read_atom());
+                builder.append(builder.key_of(key), written);
             } else if (f == "w" || f == "write") {
-                builder.write_value(builder.key_of(key), read_atom());
+                builder.write_value(builder.key_of(key), written);
             } else {
-                require(f == "r" || f == "read");
+                require(reads);
                 is_ok ? read_result(builder.key_of(key)) : skip_value();
             }
             expect(']');
         }
         builder.close();
         builder.steps[t] = {begin, cursor_ - data_.data()};
+        return digest.hash;
     }
 
     void read_result(int32_t k) {
@@ -548,8 +576,8 @@ private:
     std::vector<int32_t> pending_;
     std::unordered_map<int64_t, int32_t> sparse_pending_;
 
-    // The number of steps in the request of each transaction.
-    std::vector<int32_t> request_steps_;
+    // The digest of each transaction's request.
+    std::vector<uint64_t> requests_;
 
     Text data_;
     bool is_list_ = false;
