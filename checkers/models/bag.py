@@ -15,6 +15,7 @@ from .bytecode import CompiledStep, Instruction, NoProgramError, Opcode
 from .drains import as_dequeues
 from .model import ANY, Model, State, Step
 from .queues import anomaly, observes
+from .sizes import SIZE_QUERIES, size_steps, with_size_queries
 from .step_kinds import kind
 from .values import canonical
 
@@ -28,9 +29,9 @@ def unordered_queue() -> Model:
         step=COMPILED_STEP,
         is_read=lambda operation: operation.f == "dequeue" and operation.outcome == "ok" and operation.output is None,
         observes=observes,
-        adapt=as_dequeues,  # Rewrites each `drain`, which removes all values, as dequeues.
+        adapt=lambda model, history: as_dequeues(with_size_queries(model, history), history),
         summary="a queue whose values may be dequeued in any order",
-        others=frozenset({"drain"}),
+        others=SIZE_QUERIES | {"drain"},
         anomaly=anomaly,
     )
 
@@ -48,6 +49,8 @@ def step(state: State, operation: Operation) -> tuple[Step, ...]:
                 f"operation {operation.index} enqueues nil, which is reserved for an empty queue", operation.index
             )
         return ((ANY, tuple(sorted((*values, operation.input), key=lambda value: repr(canonical(value))))),)
+    if operation.f in SIZE_QUERIES:
+        return size_steps(values, operation)
     if not values:
         return ((None, ()),)
     indexes = {canonical(value): index for index, value in enumerate(values)}.values()
@@ -63,8 +66,8 @@ def program(operation: Operation) -> Sequence[Instruction]:
     if operation.f == "enqueue":
         step((), operation)  # Raises an error for nil.
         return [Instruction(Opcode.ADD, canonical(operation.input), 1), Instruction(Opcode.ADD, SIZE, 1)]
-    if operation.outcome != "ok":
-        raise NoProgramError  # It takes any value.
+    if operation.outcome != "ok" or operation.f in SIZE_QUERIES:
+        raise NoProgramError  # A dequeue with an unknown outcome takes any value.
     if operation.output is None:
         return [Instruction(Opcode.IS, SIZE, 0)]
     value = canonical(operation.output)

@@ -4,7 +4,7 @@
 0. `append`, `enqueue` and `push` return the new length.
 """
 
-from collections.abc import Hashable, Sequence, Set
+from collections.abc import Hashable, Set
 from dataclasses import replace
 from functools import partial
 from typing import Any, Final, cast
@@ -20,11 +20,8 @@ from .model import Adapted, Model, State, Step
 from .model_inference import starts_empty
 from .object_stores import Stored
 from .operation_names import map_operations
-from .queues import COMPILED_STEP
-from .values import canonical, same
-
-MAX_COMPARED_VALUES: Final = 8
-"""The number of values at the tail of a queue that a new value is compared with. It affects only the search time."""
+from .queues import COMPILED_STEP, in_order_of_dequeues
+from .values import same
 
 _KEY_UPDATES: Final = frozenset(("put", "write", "delete", "append"))
 
@@ -39,7 +36,7 @@ def adapted_to_counts(model: Model, history: History, counting: Set[str]) -> Ada
         length_model = _with_count_checks(adapted.model, {"enqueue", "push"})
         is_empty_fifo = adapted.model.step is COMPILED_STEP and not model.initial
         # The checker calls `specialised` with all operations of one object, to get a faster model for them.
-        specialise = partial(_in_order_of_dequeues, length_model) if is_empty_fifo else None
+        specialise = partial(in_order_of_dequeues, length_model) if is_empty_fifo else None
         return structs.replace(adapted, model=replace(length_model, specialised=specialise))
 
     # Sets and key-value stores.
@@ -121,37 +118,6 @@ def _with_existence(model: Model, deletes: Set[int], is_initially_missing: bool)
         beside=lambda each: (counted.beside(each), has_count(each), each.index in deletes),
         describe_state=lambda state: model.describe_state(cast("tuple[State, bool]", state)[0]),
     )
-
-
-def _in_order_of_dequeues(queue: Model, operations: Sequence[Operation]) -> Model:
-    """Return a faster queue model that rejects an enqueue order as soon as later dequeues contradict it.
-
-    For example, if a was dequeued before b, then a cannot be enqueued behind b. Without this, the search keeps both
-    orders until the dequeues. Values that no dequeue returns are all replaced by one, so that their order does not
-    matter either. This needs unique values; otherwise the model is returned unchanged.
-    """
-    added = [canonical(each.input) for each in operations if each.f == "enqueue"]
-    dequeues = [each for each in operations if each.f == "dequeue"]
-    dequeue_of = {canonical(dequeue.output): dequeue for dequeue in dequeues if dequeue.outcome == "ok"}
-    indeterminate = [dequeue for dequeue in dequeues if dequeue.outcome == "info"]
-    placeholder = next(
-        (each.input for each in operations if each.f == "enqueue" and canonical(each.input) not in dequeue_of), None
-    )
-
-    def may_leave_first(value: Value, taker: Operation) -> bool:
-        """Return whether `value`, which is ahead in the queue, can be removed before the dequeue `taker`."""
-        its_dequeue = dequeue_of.get(canonical(value))
-        return not taker.precedes(its_dequeue) if its_dequeue else not all(map(taker.precedes, indeterminate))
-
-    def step(state: Any, operation: Operation) -> tuple[Step, ...]:
-        if operation.f == "enqueue":
-            if (taker := dequeue_of.get(canonical(operation.input))) is None:
-                return queue.step(state, structs.replace(operation, input=placeholder))
-            if not all(may_leave_first(value, taker) for value in state[-MAX_COMPARED_VALUES:]):
-                return ()
-        return queue.step(state, operation)
-
-    return replace(queue, step=step) if len({*added}) == len(added) else queue
 
 
 def _allowed_counts(model: Model, change: Operation, before: State, after: Any) -> set[int]:

@@ -4,7 +4,7 @@ The input is a list of steps: `["r", key, null]`, `["w", key, value]` or `["appe
 same list with the read values filled in. A transaction is atomic, so linearizable means strictly serializable.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterator, Mapping, Sequence
 from dataclasses import replace as with_fields
 from typing import Final, cast
 
@@ -16,7 +16,7 @@ from splitbrain.histories.operation import Operation, Value
 
 from ..signatures import Signature
 from .bytecode import ALWAYS_FAILS, CompiledStep, Elements, Instruction, Opcode, as_elements
-from .model import ANY, Adapted, Model, State, Step
+from .model import ANY, Adapted, Marks, Model, State, Step
 from .step_kinds import kind
 from .transaction_responses import step_mismatch
 from .values import canonical, format_model_value, same
@@ -35,6 +35,7 @@ def multi_register() -> Model:
         step=CompiledStep(step, program, cells, rest=Elements(()), agrees=agrees),
         is_read=lambda operation: all(name in READS for name, _, _ in steps(operation)),
         observes=observes,
+        marks=marks,
         agrees=agrees,
         adapt=by_component,
         assumes="requires strict serializability; Elle checks weaker levels",
@@ -107,24 +108,35 @@ def _cell_value(value: Value) -> object:
 
 
 def observes(operation: Operation, mutator: Operation) -> bool:
+    return not {*marks(operation).needs}.isdisjoint(marks(mutator).leaves)
+
+
+def marks(operation: Operation) -> Marks:
     """A transaction observes the writers of the values and list elements that it read.
 
-    An append also observes writes to its key, because it is legal only if the key holds a list.
+    It also observes every write that replaces a list that it read or appended to. The list may have been written whole,
+    and an append is legal only if the key holds a list.
     """
-    changed = [each for each in steps(mutator) if each[0] not in READS]
+    leaves: list[Hashable] = []
+    needs: list[Hashable] = []
+    for name, key, value in steps(operation):
+        if name in WRITES:
+            leaves += [("replaced", canonical(key)), _mark(key, value)]
+        elif name not in READS:
+            leaves.append(_mark(key, value))
+            needs.append(("replaced", canonical(key)))
     response = (parse_steps(operation.output) or ()) if operation.outcome == "ok" else ()
-    appended = [key for name, key, _ in steps(operation) if name == "append"]
-    for action, changed_key, new in changed:
-        if action in WRITES and any(same(key, changed_key) for key in appended):
-            return True
-        values = [value for name, key, value in response if name in READS and same(key, changed_key)]
-        if action in WRITES and new in (None, ()) and any(value in (None, ()) for value in values):
-            return True  # Null and the empty list are the same value.
-        elements = [each for value in values if isinstance(value, tuple) for each in value]
-        # A list may have been written whole, and added to since.
-        if any(same(each, new) for each in (*values, *elements)) or (elements and action in WRITES):
-            return True
-    return False
+    for name, key, value in response:
+        if name in READS:
+            needs.append(_mark(key, value))
+            if isinstance(value, tuple) and value:
+                needs += [("replaced", canonical(key)), *(_mark(key, element) for element in value)]
+    return Marks(tuple(leaves), tuple(needs))
+
+
+def _mark(key: Value, value: Value) -> Hashable:
+    """Null and the empty list are the same value."""
+    return "value", canonical(key), None if value == () else canonical(value)
 
 
 def _canonical_reads(response: Value) -> object:

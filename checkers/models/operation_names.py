@@ -27,7 +27,7 @@ from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 from splitbrain.support.garbage_collection import without_collector
 from splitbrain.support.option_lists import split, unquoted
-lazy from splitbrain.histories.formats.vocabulary import operation, set_operations
+lazy from splitbrain.histories.formats.vocabulary import operation, set_operations, size_queries
 
 OK: Final = OUTCOMES.index("ok")
 
@@ -162,6 +162,7 @@ def with_standard_names(history: History, user_names: Mapping[str, str], known: 
             names = {f: reading.names.get(f, f) if reading else operation(f) for f in unknown}
             if reading is None and set_operations(functions(history)) and not have_no_input(history, {"remove"}):
                 names.pop("remove", None)  # It removes an element of a set, and does not delete a key.
+            names |= size_queries([names.get(f, f) for f in functions(history)])
     return renamed(history, {f: ours for f, ours in {**names, **user_names}.items() if f != ours})
 
 

@@ -7,6 +7,7 @@ from splitbrain.errors import UsageError
 from splitbrain.histories.operation import Operation, Value
 
 from .model import ANY, Model, Step
+from .sizes import SIZE_QUERIES, size_steps
 from .stacks import push_and_pop, pushed_value
 from .step_kinds import kind
 
@@ -51,6 +52,8 @@ def _step(state: tuple[Value, ...], operation: Operation, indexes: range) -> tup
         values = list(state)
         values.insert(index, value)
         return ((ANY, tuple(values)),)
+    if operation.f in SIZE_QUERIES:
+        return size_steps(state, operation)
     if not state:
         return ((None, state),)
     # Any value with the best priority may be returned, so each gives one (output, next state) pair.

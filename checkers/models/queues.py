@@ -4,16 +4,25 @@
 """
 
 from collections.abc import Hashable, Sequence
-from typing import Final, cast
+from dataclasses import replace
+from functools import partial
+from typing import Any, Final, cast
+
+from msgspec import structs
 
 from splitbrain.errors import OperationError
+from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
 from .bytecode import CompiledStep, Elements, Instruction, NoProgramError, Opcode
 from .drains import as_dequeues
-from .model import ANY, Anomaly, Model, State, Step, unnamed
+from .model import ANY, Adapted, Anomaly, Model, State, Step, unnamed
+from .sizes import SIZE_QUERIES, size_steps, with_size_queries
 from .step_kinds import kind
 from .values import canonical
+
+MAX_COMPARED_VALUES: Final = 8
+"""The number of values at the tail of a queue that a new value is compared with. It affects only the search time."""
 
 
 def queue() -> Model:
@@ -25,11 +34,21 @@ def queue() -> Model:
         step=COMPILED_STEP,
         is_read=lambda each: each.f == "peek" or (each.f == "dequeue" and each.outcome == "ok" and each.output is None),
         observes=observes,
-        adapt=as_dequeues,
-        summary="initially empty; dequeue and peek → the oldest value, null if there is none; drain → all values",
-        others=frozenset({"drain"}),
+        adapt=_adapted,
+        summary="initially empty; dequeue and peek → the oldest value or null; drain → all values; size; is-empty",
+        others=SIZE_QUERIES | {"drain"},
         anomaly=anomaly,
     )
+
+
+def _adapted(model: Model, history: History) -> Adapted:
+    sized = with_size_queries(model, history)
+    adapted = as_dequeues(sized, history)
+    needs_search = sized is not model
+    if needs_search and adapted.model is sized and sized.initial == ():
+        # The checker calls `specialised` with all operations of one object, to get a faster model for them.
+        return structs.replace(adapted, model=replace(sized, specialised=partial(in_order_of_dequeues, sized)))
+    return adapted
 
 
 @kind("queue")
@@ -45,6 +64,8 @@ def step(state: State, operation: Operation) -> tuple[Step, ...]:
                 f"operation {operation.index} enqueues nil, which is reserved for an empty queue", operation.index
             )
         return ((ANY, (*values, operation.input)),)
+    if operation.f in SIZE_QUERIES:
+        return size_steps(values, operation)
     if not values:
         return ((None, ()),)
     return ((values[0], values if operation.f == "peek" else values[1:]),)
@@ -55,8 +76,8 @@ def program(operation: Operation) -> Sequence[Instruction]:
     if operation.f == "enqueue":
         step((), operation)  # Raises an error for nil.
         return [Instruction(Opcode.APPEND, 0, Elements((operation.input,)))]
-    if operation.f == "peek":
-        # No instruction tests the first element without removing it, so the checker falls back to `step`.
+    if operation.f != "dequeue":
+        # No instruction tests the first element or the length, so the checker falls back to `step`.
         raise NoProgramError
     if operation.outcome != "ok":
         return [Instruction(Opcode.DROP, 0)]
@@ -65,6 +86,38 @@ def program(operation: Operation) -> Sequence[Instruction]:
 
 
 COMPILED_STEP: Final = CompiledStep(step, program, cells=lambda state: {0: Elements(state)})
+
+
+def in_order_of_dequeues(queue: Model, operations: Sequence[Operation]) -> Model:
+    """Return a faster queue model that rejects an enqueue order as soon as later dequeues contradict it.
+
+    For example, if a was dequeued before b, then a cannot be enqueued behind b. Without this, the search keeps both
+    orders until the dequeues. Values that no operation returns are all replaced by one, so that their order does not
+    matter either. This needs unique values; otherwise the model is returned unchanged.
+    """
+    added = [canonical(each.input) for each in operations if each.f == "enqueue"]
+    dequeues = [each for each in operations if each.f == "dequeue"]
+    dequeue_of = {canonical(dequeue.output): dequeue for dequeue in dequeues if dequeue.outcome == "ok"}
+    indeterminate = [dequeue for dequeue in dequeues if dequeue.outcome == "info"]
+    returned = {*dequeue_of, *(canonical(each.output) for each in operations if each.f == "peek")}
+    unreturned = (each.input for each in operations if each.f == "enqueue" and canonical(each.input) not in returned)
+    placeholder = next(unreturned, None)
+
+    def may_leave_first(value: Value, taker: Operation) -> bool:
+        """Return whether `value`, which is ahead in the queue, can be removed before the dequeue `taker`."""
+        its_dequeue = dequeue_of.get(canonical(value))
+        return not taker.precedes(its_dequeue) if its_dequeue else not all(map(taker.precedes, indeterminate))
+
+    def step(state: Any, operation: Operation) -> tuple[Step, ...]:
+        if operation.f == "enqueue":
+            if canonical(operation.input) not in returned:
+                return queue.step(state, structs.replace(operation, input=placeholder))
+            taker = dequeue_of.get(canonical(operation.input))
+            if taker and not all(may_leave_first(value, taker) for value in state[-MAX_COMPARED_VALUES:]):
+                return ()
+        return queue.step(state, operation)
+
+    return replace(queue, step=step) if len({*added}) == len(added) else queue
 
 
 def observes(operation: Operation, mutator: Operation) -> bool:

@@ -9,6 +9,7 @@ from splitbrain.histories.operation import Operation, Value
 from .model import ANY, Adapted, Model, Step
 from .operation_names import renamed
 from .queues import observes
+from .sizes import SIZE_QUERIES, size_steps, with_size_queries
 from .step_kinds import kind
 
 _NAMES: Final = {"enqueue": "push", "insert": "push", "add": "push", "dequeue": "pop"}
@@ -36,7 +37,8 @@ def push_and_pop(name: str, summary: str, step: Callable[[tuple[Value, ...], Ope
         step=step,
         is_read=lambda each: each.f == "peek" or (each.f == "pop" and each.outcome == "ok" and each.output is None),
         observes=observes,
-        adapt=lambda model, history: Adapted(model, renamed(history, _NAMES)),
+        adapt=lambda model, history: Adapted(with_size_queries(model, history), renamed(history, _NAMES)),
+        others=SIZE_QUERIES,
         summary=summary,
     )
 
@@ -45,4 +47,6 @@ def push_and_pop(name: str, summary: str, step: Callable[[tuple[Value, ...], Ope
 def _step(state: tuple[Value, ...], operation: Operation) -> tuple[Step, ...]:
     if operation.f == "push":
         return ((ANY, (*state, pushed_value(operation))),)
+    if operation.f in SIZE_QUERIES:
+        return size_steps(state, operation)
     return ((state[-1] if state else None, state if operation.f == "peek" else state[:-1]),)

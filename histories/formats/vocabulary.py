@@ -5,7 +5,7 @@ An operation's *kind* is the name that models use for it. A *token* is a recorde
 """
 
 import re
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from functools import lru_cache
 from typing import Final
 from unicodedata import normalize
@@ -60,6 +60,11 @@ _SET_ALIASES: Final = {
     **dict.fromkeys(words("contains has member ismember sismember includes"), "contains"),
 }
 
+_SIZE_ALIASES: Final = {
+    **dict.fromkeys(words("size qsize getsize queuesize len llen length getlength queuelength count depth"), "size"),
+    **dict.fromkeys(words("isempty empty"), "is-empty"),
+}
+
 MAX_TOKEN_CHARS: Final = 2_000
 """The number of characters of a string that are searched for known tokens. A value may have megabytes."""
 
@@ -67,7 +72,7 @@ REDIS_HASH_COMMANDS: Final = words("hget hset hsetnx hdel")
 """The commands of Redis whose object is a field of a key."""
 
 REMOVING_READS: Final = words("dequeue pop take drain")
-READ_OPS: Final = REMOVING_READS | words("read get peek list scan size contains range generate")
+READ_OPS: Final = REMOVING_READS | words("read get peek list scan size is-empty contains range generate")
 READ_ONLY_OPS: Final = READ_OPS - REMOVING_READS - {"generate"}
 WRITE_OPS: Final = words("write put append add enqueue insert push exchange create put-if")
 COUNTER_OPS: Final = words("inc decr fetch-add")
@@ -228,6 +233,13 @@ def set_operations(functions: Iterable[str]) -> dict[str, str]:
     normalized = {normalize_name(f)[0] for f in names}
     removes_elements = bool(normalized & {"srem", "discard"}) or normalized >= {"add", "remove"}
     return names if "contains" in kinds or removes_elements else {}
+
+
+def size_queries(functions: Collection[str]) -> dict[str, str]:
+    """Return the kind of each operation that asks for the size of a queue or stack, such as `len` beside `dequeue`."""
+    if REMOVING_READS.isdisjoint(map(operation, functions)) and "enqueue" not in map(operation, functions):
+        return {}
+    return {f: kind for f in functions if (kind := next(filter(None, map(_SIZE_ALIASES.get, stems(f))), None))}
 
 
 @lru_cache(4096, typed=True)

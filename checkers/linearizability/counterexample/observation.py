@@ -41,8 +41,14 @@ class Observation:
             return
         mutators = [i for i, operation in enumerate(operations) if not model.is_read(operation)]
         self.label = [None] * len(operations)
+        mutators_by_mark: dict[Hashable, list[int]] = {}
         for i in mutators:
             self.label[i] = i
+            for mark in model.marks(operations[i]).leaves:
+                mutators_by_mark.setdefault(mark, []).append(i)
         for operation in operations:
-            observed = (i for i in mutators if model.observes(operation, operations[i]))
-            self.seen.append((self.everything,) if spent() else tuple(observed))
+            if spent():
+                self.seen.append((self.everything,))
+                continue
+            candidates = {i for mark in model.marks(operation).needs for i in mutators_by_mark.get(mark, ())}
+            self.seen.append(tuple(i for i in sorted(candidates) if model.observes(operation, operations[i])))

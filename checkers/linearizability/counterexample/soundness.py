@@ -23,7 +23,8 @@ A *mutator* may change the state, and a *reset* sets it regardless of the previo
 mutator if its result could differ without it. A *pending* operation has no `return_`, and need not take effect.
 """
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Mapping, Sequence
+from itertools import chain
 from math import inf
 
 from splitbrain.histories.operation import Operation
@@ -95,6 +96,10 @@ def _is_nothing_missed(
     }
     hidden_from_all = min(hidden_until.values(), default=inf)
     present = {operation.index for operation in forms}
+    observers_by_mark: dict[Hashable, list[Operation]] = {}
+    for observer in observers:
+        for mark in model.marks(observer).needs:
+            observers_by_mark.setdefault(mark, []).append(observer)
     for operation in operations:
         end = operation.return_
         if (end is not None and end < hidden_from_all) or operation.index in present:
@@ -102,7 +107,8 @@ def _is_nothing_missed(
         invisible = operation.outcome == "fail" or (cut is not None and operation.call >= cut)
         if invisible or model.is_read(operation):
             continue
-        for observer in observers:
+        candidates = (observers_by_mark.get(mark, ()) for mark in model.marks(operation).leaves)
+        for observer in chain.from_iterable(candidates):
             hidden = end is not None and end < hidden_until[observer.index]
             if not hidden and model.observes(observer, operation):
                 return False

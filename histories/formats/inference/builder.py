@@ -23,7 +23,7 @@ from ...field_mapping import (
     UnsupportedChoice,
     option_token,
 )
-from ..vocabulary import READ_OPS, VAGUE_ALIASES, WRITE_OPS, known_meaning, operation, set_operations
+from ..vocabulary import READ_OPS, VAGUE_ALIASES, WRITE_OPS, known_meaning, operation, set_operations, size_queries
 
 UNUSED_ARGUMENT: Final = UnsupportedChoice(
     "an argument that matters",
@@ -168,7 +168,8 @@ class MappingBuilder:
         called = {f: self.options.get(("f", f), f) for f in self.names}
         of_set = set_operations({*called.values()} - {"none"})
         self.is_set = bool(of_set)
-        self.names |= {f: of_set[name] for f, name in called.items() if name in of_set}
+        by_context = of_set | size_queries(called.values())
+        self.names |= {f: by_context[name] for f, name in called.items() if name in by_context}
         # A vague name such as `snapshot` or `save` is the read or the write only if the file has no other.
         for kind, others in (("read", READ_OPS), ("write", WRITE_OPS)):
             vague = [f for f in self.names if f.lower() in VAGUE_ALIASES[kind] and ("f", f) not in self.options]

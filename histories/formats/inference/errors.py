@@ -29,7 +29,7 @@ def definite_meanings(error: object, kind: str) -> Sequence[str]:
     """Return the definite meanings that the error may have for this operation kind."""
     if is_lost(error) or (is_known_word(error) and not is_unspecific(error)):
         return []
-    if kind in READ_OPS - {"generate", "size"}:
+    if kind in READ_OPS - {"generate", "size", "is-empty"}:
         meanings = [] if is_silent_on_key(error) else ["absent"]
         return [*meanings, "fail"] if kind in REMOVING_READS else meanings  # A failed dequeue removed nothing.
     if kind in TESTING_OPS and not is_silent_on_key(error):  # cas and conditional writes

@@ -18,7 +18,7 @@ from .hints import elements
 from .response_index import ResponseIndex
 
 MIN_WRITES: Final = 2
-VALUE_READS: Final = READ_OPS - {"size", "contains", "generate"}
+VALUE_READS: Final = READ_OPS - {"size", "is-empty", "contains", "generate"}
 """The operations that return written values."""
 UNWRITTEN_READS: Final = "why no read returns a written value"
 
