@@ -12,6 +12,8 @@ from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
+from msgspec import structs
+
 from splitbrain.errors import InvalidResponseError, OperationError, UnsupportedOperationError
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
@@ -179,9 +181,10 @@ def _validated_stages(
 
 
 def _has_well_formed_response(checker: Checker, history: History, error: InvalidResponseError, budget: Budget) -> bool:
-    """Return whether another operation of the same name shows that the recorder uses the checker's notation.
+    """Return whether the recorder uses the checker's notation for this operation.
 
-    Null shows nothing, because most notations have it.
+    Another response of the same operation can show that, and so can one item of the malformed list. Null shows nothing,
+    because most notations have it.
     """
     malformed = next(operation for operation in history if operation.index == error.operation)
     examples: dict[Hashable, Operation] = {}
@@ -190,8 +193,10 @@ def _has_well_formed_response(checker: Checker, history: History, error: Invalid
             examples.setdefault(canonical(operation.output), operation)
         if len(examples) == MAX_EXAMPLES:
             break
-    others = (history.with_operations([each]) for each in examples.values() if each.index != malformed.index)
-    return any(find_malformed_response([checker], alone, budget) is None for alone in others)
+    others = [each for each in examples.values() if each.index != malformed.index]
+    items = malformed.output[:MAX_EXAMPLES] if isinstance(malformed.output, tuple) else ()
+    candidates = (*others, *(structs.replace(malformed, output=(item,)) for item in items))
+    return any(not find_malformed_response([checker], history.with_operations([each]), budget) for each in candidates)
 
 
 def _with_checked_count(

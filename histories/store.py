@@ -19,6 +19,7 @@ from .formats.missing_events import missing_events_warning
 from .general_reader import read
 from .history import History
 from .jepsen_store import HISTORIES
+from .surrogates import without_lone_surrogates
 from .transactions import files as transactions
 lazy from .formats.excerpts.detect import extract_excerpt
 lazy from .truncation import read_whole_lines
@@ -115,6 +116,7 @@ def load_records(
     name: str, data: bytes, format: str | None, options: Options, spellings: Spellings | None = None
 ) -> History:
     """Parse all lines of the data, trying the transaction readers first."""
+    data = without_lone_surrogates(data)
     try:
         # With a user's own model, operations stay as they were recorded.
         history = None if format or OWN_MODEL in options else transactions.read(name, data, options, spellings)

@@ -77,12 +77,16 @@ def invented_configurations(history: History) -> list[findings.ValueAnomaly]:
     """Find impossible `query` responses, such as too high a number, or an unknown group or server."""
     # An upper bound: each initial join and each requested change creates at most one configuration.
     newest = len(GROUPS) + sum(op.f in MASTER_SIGNATURES and op.f != "query" for op in history)
+    servers_of: dict[str, list[str]] = {}  # A group keeps its servers.
     anomalies = []
     for op in history:
         if op.f == "query" and op.outcome == "ok" and op.output is not None:
             number, owners, groups = cast("QueryOutput", op.output)
             known = all(
-                name in GROUPS and all(server.startswith(name) for server in servers) for name, servers in groups
+                name in GROUPS
+                and all(server.startswith(name) for server in servers)
+                and servers_of.setdefault(name, sorted({*servers})) == sorted(servers)
+                for name, servers in groups
             )
             if not (known and 0 <= number <= newest and len(owners) == SHARDS and {*owners} <= {NO_OWNER, *GROUPS}):
                 anomalies.append(findings.ValueAnomaly("configuration nobody made", number, (op,)))

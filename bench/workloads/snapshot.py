@@ -59,6 +59,9 @@ def find_inconsistency(operation: Operation, servers: Collection[Value] = ()) ->
         return "server missing", f"does not include {', '.join(missing)}"
     if repeated := [name for name, count in part_counts.items() if count > 1]:
         return "server repeated", f"includes {repeated[0]} more than once"
+    for name, _, *tables in parts:
+        if any(len(rows) > len({peer for peer, _ in rows}) for rows in map(_rows, tables)):
+            return "server repeated", f"lists a peer of {name} more than once"
 
     tokens = 0
     sent: dict[tuple[Value, Value], Value] = {}

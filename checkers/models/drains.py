@@ -127,17 +127,24 @@ def _dequeues_of(drain: Operation, numbers: Iterator[int], left: int) -> Iterato
         return
     taken: Sequence[Value] = (None,) * left
     if drain.outcome == "ok":
-        taken = (*(drain.output if isinstance(drain.output, tuple) else ()), None)
+        taken = (*_elements(drain), None)
     for value in taken:
         yield replace(drain, index=next(numbers), f="dequeue", input=None, output=value)
+
+
+def _elements(drain: Operation) -> tuple[Value, ...]:
+    """Return the elements of a successful drain. A response that is neither a list nor null is a single element."""
+    if isinstance(drain.output, tuple):
+        return drain.output
+    return () if drain.output is None else (drain.output,)
 
 
 def _count_unreturned(operations: Sequence[Operation]) -> int:
     """Count the elements that may have been enqueued but were never returned."""
     returned = 0
     for operation in operations:
-        if operation.outcome == "ok" and operation.f == "drain" and isinstance(operation.output, tuple):
-            returned += len(operation.output)
+        if operation.outcome == "ok" and operation.f == "drain":
+            returned += len(_elements(operation))
         returned += operation.f == "dequeue" and operation.outcome == "ok" and operation.output is not None
     return max(0, sum(operation.f == "enqueue" and operation.outcome != "fail" for operation in operations) - returned)
 

@@ -185,7 +185,7 @@ def _steps(operation: Operation) -> Any:
     """Return the steps of the response, or of the request if there is no response. Other operations have no steps."""
     if operation.f not in ("send", "poll", "txn"):
         return ()
-    return (operation.output if operation.outcome == "ok" else None) or operation.input
+    return operation.output if operation.outcome == "ok" and operation.output is not None else operation.input
 
 
 def _is_unrecorded(operation: Operation) -> bool:
@@ -196,7 +196,7 @@ def _is_unrecorded(operation: Operation) -> bool:
 def _is_malformed(operation: Operation) -> bool:
     """Return whether the response is malformed, or its steps differ from the request."""
     steps = _steps(operation)
-    if operation.outcome != "ok" or not steps:
+    if operation.outcome != "ok" or operation.f not in ("send", "poll", "txn"):
         return False
     if not _RESPONSE_STEPS.fits(steps):
         return True

@@ -25,7 +25,7 @@ lazy from .adya_inserts import as_transactions
 lazy from .dbcop_files import read_binary, read_json, read_text
 lazy from .session_files import read_events, read_sessions
 lazy from .statements.reader import read as read_statements
-lazy from .step_objects import with_steps
+lazy from .step_objects import with_steps, with_steps_as_value
 
 HEAD_BYTES = 1 << 16
 """The number of leading bytes used to detect transactions."""
@@ -96,13 +96,25 @@ def _read(name: str, data: bytes, options: Options, spellings: Spellings | None)
         return history
     try:
         if rewritten := with_steps(data):
-            return general_reader.read(name, rewritten, None, options)
+            return general_reader.read(name, rewritten, None, _without_step_field(options, data, rewritten))
+        if renamed := with_steps_as_value(data):
+            return _read(name, renamed, _without_step_field(options, data, renamed), spellings)
         return general_reader.read(name, data, None, options, spellings=spellings)
     except HistoryError:
         with suppress(HistoryError):
             if not options and (history := read_events(name, data)):
                 return history
         raise
+
+
+def _without_step_field(options: Options, data: bytes, rewritten: bytes) -> Options:
+    """Drop an option such as `--fields value=ops`, once the steps of that field have been moved to the usual ones."""
+    field = options.get(("fields", "value"))
+    if field is None:
+        return options
+    list_field = re.compile(rb'[":]%s"?[\s:]*\[' % re.escape(field.encode()))
+    is_moved = list_field.search(data, 0, HEAD_BYTES) and not list_field.search(rewritten, 0, HEAD_BYTES)
+    return {key: value for key, value in options.items() if key != ("fields", "value")} if is_moved else options
 
 
 def _read_natively(name: str, data: bytes) -> History | None:

@@ -40,7 +40,8 @@ def with_steps(data: bytes) -> bytes | None:
     """Rewrite JSON transactions as JSON Lines for the general reader. Return None if no rewriting applies."""
     if not _may_hold_steps(data) or _begins_with_usual_records(data):
         return None
-    if not re.search(rb"\[\s*\{", data) and re.search(rb'"type"\s*:\s*"(?:invoke|ok)"', data[:1000]):
+    are_events = b'"value"' in data[:1000] and re.search(rb'"type"\s*:\s*"(?:invoke|ok)"', data[:1000])
+    if are_events and not re.search(rb"\[\s*\{", data):
         return None  # Elle's events need no rewriting.
     whole_lines, _, last_line = data.rstrip().rpartition(b"\n")
     is_truncated = data[:1] == last_line[:1] == b"{" and not last_line.endswith(b"}")
@@ -67,6 +68,17 @@ def with_steps(data: bytes) -> bytes | None:
         other_fields = {name: value for name, value in record.items() if name not in step_fields}
         lines.append(msgspec.json.encode(_transaction(other_fields, steps)) if record else b"")
     return b"\n".join([*lines, last_line] if is_truncated else lines)  # The general reader reports that line.
+
+
+def with_steps_as_value(data: bytes) -> bytes | None:
+    """Rename the field with the steps of EDN events, such as `:ops`, to `:value`. Return None for other data."""
+    beginning = data[:BEGINNING_BYTES]
+    if b":invoke" not in beginning or b":value" in beginning:
+        return None
+    fields = {*re.findall(rb"(:[\w-]+)\s+\[\s*\[:(?:r|read|w|write|append)\s", beginning)}
+    if len(fields) != 1:
+        return None
+    return re.sub(rb"%s(?=\s+\[\s*\[:)" % re.escape(min(fields)), b":value", data)
 
 
 def json_records(data: bytes) -> Iterator[_Record]:
@@ -115,7 +127,8 @@ def _lines(data: bytes) -> Iterator[_Record]:
 def _transaction(rest: _Record, steps: Sequence[Sequence[Any]]) -> _Record:
     """The record with its steps in the fields that the general loader knows."""
     if rest.get("type") in EVENTS:
-        return {"f": "txn", "process": 0, **rest, "value": steps or None}
+        process = {} if fields_suggesting("client", rest) else {"process": 0}
+        return {"f": "txn", **process, **rest, "value": steps or None}
     if not steps and not fields_suggesting("call", rest) and not fields_suggesting("client", rest):
         return rest  # a header, or a note
     if type(rest.get("committed")) is bool and "success" not in rest:
@@ -134,7 +147,7 @@ def _holds_steps(record: _Record, name: str, value: Any) -> bool:
     if isinstance(value, dict) or _steps(value) is None:
         return False
     is_known = "txn" in record.values() and not candidate_meanings(name).keys().isdisjoint(("value", "input", "output"))
-    return isinstance(value[0], dict) or (record.get("type") not in EVENTS and not is_known)
+    return isinstance(value[0], dict) or not (is_known or (name == "value" and record.get("type") in EVENTS))
 
 
 def _steps(value: Any) -> list[Sequence[Any]] | None:

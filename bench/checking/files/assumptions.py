@@ -13,6 +13,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from splitbrain.checkers import transactions
+from splitbrain.checkers.consistency.causal import causal
 from splitbrain.checkers.models import Model, by_name
 from splitbrain.checkers.models.bank_reads import may_have_partial_reads
 from splitbrain.checkers.models.initial_values import SINGLE_VALUE_MODELS
@@ -87,8 +88,9 @@ def doubtful_assumption(choice: CheckerChoice, verdict: Verdict, store: Store) -
         )
     findings: Any = verdict.details.get("findings", ())
     has_unwritten_value = any(finding["anomaly"] == "value nobody wrote" for finding in findings)
-    # `EVERY` has the isolation levels, whose checkers are named after them.
-    if has_unwritten_value and verdict.checker in transactions.EVERY and choice.history.initial is None:
+    # `EVERY` has the isolation levels, whose checkers are named after them. Registers have a `causal` checker too.
+    is_isolation = verdict.checker in transactions.EVERY and causal not in choice.checkers
+    if has_unwritten_value and is_isolation and choice.history.initial is None:
         return _assumption_about_initial_values(choice.history, store)
     return None
 

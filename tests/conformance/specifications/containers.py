@@ -20,6 +20,10 @@ def container(elements, call):
             return first, elements
         case "drain":
             return elements, ()
+        case "size":
+            return len(elements), elements
+        case "is-empty":
+            return not elements, elements
 
 
 def mutable_set(elements, call):
@@ -80,4 +84,12 @@ PRIORITY_QUEUE = STACK.variant(
     apply=_sorted_container(int),
     draw=one_of(_STACK_INPUTS | {"push": _priority}),
     has_opaque_values=False,
+)
+
+_SIZE_INPUTS = {"size": no_input, "is-empty": no_input}
+SIZED_QUEUE = PEEKED_QUEUE.variant("sized-queue", draw=one_of(_QUEUE_INPUTS | _SIZE_INPUTS | {"peek": no_input}))
+SIZED_BAG = UNORDERED_QUEUE.variant("sized-bag", draw=one_of(_QUEUE_INPUTS | _SIZE_INPUTS))
+SIZED_STACK = STACK.variant("sized-stack", draw=one_of(_STACK_INPUTS | _SIZE_INPUTS))
+SIZED_PRIORITY_QUEUE = PRIORITY_QUEUE.variant(
+    "sized-priority-queue", draw=one_of(_STACK_INPUTS | _SIZE_INPUTS | {"push": _priority})
 )
