@@ -107,7 +107,9 @@ def _only_acknowledges(history: History, f: str) -> bool:
         if type(response) is str:
             is_success = not response.isdecimal() and known_meaning(response) == "ok"
             return is_success and response not in listed_inputs(history, {f})
-        return response is True or (type(response) is int and f not in COUNTER_UPDATES)
+        if type(response) is int:  # An append may return the new length.
+            return f == "append" or (f == "swap" and resembles_status_code(response))
+        return response is True
 
     return all(map(is_acknowledgement, responses)) and not _is_declared(history, {f}, responses)
 

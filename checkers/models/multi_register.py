@@ -19,7 +19,7 @@ from .bytecode import ALWAYS_FAILS, CompiledStep, Elements, Instruction, Opcode,
 from .model import ANY, Adapted, Marks, Model, State, Step
 from .step_kinds import kind
 from .transaction_responses import step_mismatch
-from .values import canonical, format_model_value, same
+from .values import canonical, format_model_value
 
 type MicroOperation = tuple[str, Value, Value]
 READS: Final = ("r", "read")

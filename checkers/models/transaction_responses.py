@@ -64,8 +64,11 @@ def _repeats(requested: Sequence[Any], returned: Sequence[Any]) -> bool:
     f = _FUNCTIONS[requested[0]]
     if f != _FUNCTIONS[returned[0]]:
         return False
+    if f == SCAN:  # A scan is (f, bounds, rows) or (f, low, high, rows).
+        bounds, covered = (step[1:3] if len(step) == 4 else step[1] for step in (requested, returned))
+        return bounds in (covered, None) or _is_within(covered, bounds)
     if requested[1] not in (returned[1], None):
-        return f == SCAN and _is_within(returned[1], requested[1])
+        return False
     return f not in ("w", APPEND) or requested[2:3] in (returned[2:3], (None,), ())
 
 

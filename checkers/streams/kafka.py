@@ -200,6 +200,9 @@ def _is_malformed(operation: Operation) -> bool:
         return False
     if not _RESPONSE_STEPS.fits(steps):
         return True
+    polled = (step[1] for step in steps if step[0] == "poll" and step[1:] and step[1])
+    if any(len({canonical(log) for log, _ in logs}) < len(logs) for logs in polled):
+        return True
     requested: Any = operation.input
     # Reduce both sides to ("send", log, message) and ("poll",).
     returned = tuple((*step[:2], step[2][1]) if step[0] == "send" else ("poll",) for step in steps)

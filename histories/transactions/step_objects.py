@@ -40,9 +40,9 @@ def with_steps(data: bytes) -> bytes | None:
     """Rewrite JSON transactions as JSON Lines for the general reader. Return None if no rewriting applies."""
     if not _may_hold_steps(data) or _begins_with_usual_records(data):
         return None
-    are_events = b'"value"' in data[:1000] and re.search(rb'"type"\s*:\s*"(?:invoke|ok)"', data[:1000])
-    if are_events and not re.search(rb"\[\s*\{", data):
-        return None  # Elle's events need no rewriting.
+    are_events = re.search(rb'"type"\s*:\s*"(?:invoke|ok)"', data[:1000])
+    if are_events and not re.search(rb"\[\s*\{", data) and _are_steps_in_usual_fields(data[:BEGINNING_BYTES]):
+        return None  # Elle's events and our own need no rewriting.
     whole_lines, _, last_line = data.rstrip().rpartition(b"\n")
     is_truncated = data[:1] == last_line[:1] == b"{" and not last_line.endswith(b"}")
     try:
@@ -146,8 +146,17 @@ def _holds_steps(record: _Record, name: str, value: Any) -> bool:
         return _pairs(value) is not None
     if isinstance(value, dict) or _steps(value) is None:
         return False
-    is_known = "txn" in record.values() and not candidate_meanings(name).keys().isdisjoint(("value", "input", "output"))
-    return isinstance(value[0], dict) or not (is_known or (name == "value" and record.get("type") in EVENTS))
+    is_known = ("txn" in record.values() or record.get("type") in EVENTS) and _is_usual_field(name)
+    return isinstance(value[0], dict) or not is_known
+
+
+def _is_usual_field(name: str) -> bool:
+    return not candidate_meanings(name).keys().isdisjoint(("value", "input", "output"))
+
+
+def _are_steps_in_usual_fields(text: bytes) -> bool:
+    names = {*re.findall(rb'"(\w+)"\s*:\s*\[\s*\[', text)}
+    return not names or any(_is_usual_field(name.decode()) for name in names)
 
 
 def _steps(value: Any) -> list[Sequence[Any]] | None:

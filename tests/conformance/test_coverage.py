@@ -9,6 +9,7 @@ from splitbrain.checkers.consistency.levels import MEANINGS
 from splitbrain.checkers.models.catalogue import CHECKERS, NAMES
 from splitbrain.checkers.transactions import EVERY
 
+from .damaged_responses import damages
 from .targets import EXEMPTIONS, TARGETS
 
 HERE = Path(__file__).parent
@@ -33,6 +34,14 @@ def test_every_workload_has_an_implementation():
     assert covered("workload") == set(WORKLOADS)
 
 
+def test_every_target_has_responses_that_it_must_not_accept():
+    for target in TARGETS:
+        found = damages(target, seed=0)
+        has_only_acknowledgements = target.specification.name.endswith(("mutex", "semaphore"))
+        assert found, target.name
+        assert has_only_acknowledgements or not all(damage.is_allowed for damage in found), target.name
+
+
 def test_every_exemption_applies_and_has_a_reason():
     for (pattern, _), reason in EXEMPTIONS.items():
         assert any(fnmatch(target.name, pattern) for target in TARGETS)
@@ -40,5 +49,10 @@ def test_every_exemption_applies_and_has_a_reason():
 
 
 def test_the_oracles_do_not_import_splitbrain():
-    for path in (*HERE.glob("specifications/*.py"), HERE / "recorder.py", HERE / "brute_force.py"):
+    for path in (
+        *HERE.glob("specifications/*.py"),
+        HERE / "recorder.py",
+        HERE / "brute_force.py",
+        HERE / "tolerances.py",
+    ):
         assert not re.search(r"(from|import) (splitbrain|\.\.)", path.read_text()), path

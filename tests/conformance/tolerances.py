@@ -10,7 +10,7 @@ _WEAK_READS = (
     *(f"workload:{name}/*" for name in ("stale_reads", "eventual", "causal", "read_committed", "*broadcast", "g_set")),
     *(f"workload:{name}/*" for name in ("*counter", "*kafka")),
 )
-_STRONG_READS = ("consistency:linearizable/*", "isolation:str*ct-serializable/*", "isolation:strong-snapshot*")
+_STRONG_READS = ("consistency:linearizable/*", "isolation:strict-serializable/*", "isolation:strong-snapshot*")
 _STEPS = ("*/read-write", "*/list-append", "*/scans", "*/replicated")
 _WRITES = ("w", "write", "append")
 _RULES = []
@@ -44,7 +44,9 @@ def stale_read(name, call, damaged, correct):
     if any(fnmatch(name, pattern) for pattern in _STRONG_READS):
         return False
     if call.f != "txn":
-        return call.f in ("read", "get", "poll", "peek", "dequeue", "pop", "drain") and _omits(damaged, correct)
+        return call.f in ("read", "get", "poll", "committed", "peek", "dequeue", "pop", "drain") and _omits(
+            damaged, correct
+        )
     return _has_steps(damaged, correct, _is_stale_step)
 
 
@@ -60,7 +62,9 @@ def optional_parts_of_steps(name, call, damaged, correct):
     """A step may have a version or omit a null result, and a transaction that only writes needs no response."""
     if damaged is None:
         return all(step[0] in _WRITES for step in correct)
-    return _has_steps(damaged, correct, lambda step, right: repr(step[2]) == repr(right[2]))
+    return _has_steps(
+        damaged, correct, lambda step, right: repr(step[2]) == repr(right[2]) or (step[2], right[2]) == (None, ())
+    )
 
 
 def _has_steps(damaged, correct, is_result_allowed):
@@ -82,7 +86,11 @@ def scan_that_stops_early(name, call, damaged, correct):
                 return lowest <= low and high <= highest and rows == right_rows
         return step == right
 
-    return isinstance(damaged, tuple) and len(damaged) == len(correct) and all(map(is_narrower, damaged, correct))
+    return (
+        isinstance(damaged, tuple)
+        and len(damaged) == len(correct)
+        and all(map(is_narrower, damaged, correct, strict=True))
+    )
 
 
 @_rule("*")
@@ -94,9 +102,9 @@ def unrecorded_result(name, call, damaged, correct):
 
 @_rule("*")
 def null_for_nothing(name, call, damaged, correct):
-    """Many clients return null for an empty list, or for a counter that holds 0."""
-    is_zero = "counter" in name and correct == 0 and correct is not False
-    return damaged is None and (correct == () or is_zero)
+    """Many clients return null for an empty list or text, a counter that holds 0, or a register without a version."""
+    is_zero = "counter" in name and repr(correct) == "0"
+    return damaged is None and (correct in ((), "", (0, None)) or is_zero)
 
 
 @_rule("*")
@@ -134,15 +142,19 @@ def number_as_text(name, call, damaged, correct):
     if not isinstance(damaged, tuple) or not isinstance(correct, tuple):
         return False
     as_text = (lambda key, value: (str(key), value)) if "bank" in name else (lambda key, value: (key, str(value)))
-    return len(damaged) == len(correct) and all(row in (right, as_text(*right)) for row, right in zip(damaged, correct))
+    return len(damaged) == len(correct) and all(
+        row in (right, as_text(*right)) for row, right in zip(damaged, correct, strict=True)
+    )
 
 
 @_rule("*/bank")
 def empty_account(name, call, damaged, correct):
-    """Some stores delete an account that holds nothing."""
-    return call.f == "read" and isinstance(damaged, tuple) and any(
-        damaged == tuple(row for row in correct if row != (account, 0)) for account, _ in correct
-    )
+    """An account that holds nothing is as good as a missing one."""
+
+    def funded(rows):
+        return [row for row in rows if not (isinstance(row, tuple) and repr(row[1:]) == "(0,)")]
+
+    return call.f == "read" and isinstance(damaged, tuple) and funded(damaged) == funded(correct)
 
 
 @_rule("*:redelivery/*", "workload:queue/*")
@@ -183,11 +195,13 @@ def clock_with_another_error(name, call, damaged, correct):
 def idle_channel(name, call, damaged, correct):
     """A snapshot need not list a channel without messages."""
 
+    def is_idle(row):
+        return isinstance(row, tuple) and repr(row[1:]) in ("(0,)", "((),)") and isinstance(row[0], str)
+
     def without_idle_channels(part):
-        if not isinstance(part, tuple):
-            return part
-        is_idle = lambda row: isinstance(row, tuple) and len(row) == 2 and repr(row[1]) in ("0", "()")  # noqa: E731
-        return tuple(without_idle_channels(row) for row in part if not (is_idle(row) and isinstance(row[0], str)))
+        return (
+            tuple(without_idle_channels(row) for row in part if not is_idle(row)) if isinstance(part, tuple) else part
+        )
 
     return repr(without_idle_channels(damaged)) == repr(without_idle_channels(correct))
 
