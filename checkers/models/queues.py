@@ -5,18 +5,16 @@
 
 from collections.abc import Hashable, Sequence
 from dataclasses import replace
-from functools import partial
 from typing import Any, Final, cast
 
 from msgspec import structs
 
 from splitbrain.errors import OperationError
-from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
 from .bytecode import CompiledStep, Elements, Instruction, NoProgramError, Opcode
 from .drains import as_dequeues
-from .model import ANY, Adapted, Anomaly, Model, State, Step, unnamed
+from .model import ANY, Anomaly, Model, State, Step, unnamed
 from .sizes import SIZE_QUERIES, size_steps, with_size_queries
 from .step_kinds import kind
 from .values import canonical
@@ -34,21 +32,11 @@ def queue() -> Model:
         step=COMPILED_STEP,
         is_read=lambda each: each.f == "peek" or (each.f == "dequeue" and each.outcome == "ok" and each.output is None),
         observes=observes,
-        adapt=_adapted,
+        adapt=lambda model, history: as_dequeues(with_size_queries(model, history), history),
         summary="initially empty; dequeue and peek → the oldest value or null; drain → all values; size; is-empty",
         others=SIZE_QUERIES | {"drain"},
         anomaly=anomaly,
     )
-
-
-def _adapted(model: Model, history: History) -> Adapted:
-    sized = with_size_queries(model, history)
-    adapted = as_dequeues(sized, history)
-    needs_search = sized is not model
-    if needs_search and adapted.model is sized and sized.initial == ():
-        # The checker calls `specialised` with all operations of one object, to get a faster model for them.
-        return structs.replace(adapted, model=replace(sized, specialised=partial(in_order_of_dequeues, sized)))
-    return adapted
 
 
 @kind("queue")

@@ -8,7 +8,7 @@
 `histories/transactions/_native/reader.hpp` accepts only the first form, and leaves all others to this module.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from itertools import zip_longest
 from typing import Any, Final
@@ -27,16 +27,24 @@ _FUNCTIONS: Final = {name: _SYNONYMS.get(f, f) for name, f in STEPS.items()}
 def step_mismatch(history: History) -> Callable[[Value, Value], str]:
     """Return a function that says how a response in this history differs from its request, or "" if it does not."""
     columns = history.columns
-    responses = filter(are_steps, map(columns.values.__getitem__, columns.output))
-    lists_writes = any(STEPS[step[0]] not in QUERIES for response in responses for step in response)  # type: ignore
+    responses: Iterable[Any] = filter(are_steps, map(columns.values.__getitem__, columns.output))
+    lists_writes = any(STEPS[step[0]] not in QUERIES for response in responses for step in response)
     return partial(_mismatch, lists_writes)
+
+
+def missing_results(request: Value, response: Value) -> str:
+    """Describe a null response to a transaction that reads. Return "" for any other."""
+    return "the response lacks the results of the reads" if response is None and _reads(request) else ""
+
+
+def _reads(request: Any) -> bool:
+    return are_steps(request) and any(STEPS[step[0]] in QUERIES for step in request)
 
 
 def _mismatch(lists_writes: bool, request: Any, response: Any) -> str:
     if not are_steps(response):
-        only_writes = are_steps(request) and not any(STEPS[step[0]] in QUERIES for step in request)
-        is_acknowledgement = only_writes and (not lists_writes or response in (True, "ok", "OK"))
-        if response is None or (is_acknowledgement and not isinstance(response, tuple)):
+        may_acknowledge = not isinstance(response, tuple) and (not lists_writes or response in (True, "ok", "OK"))
+        if response is None or (may_acknowledge and are_steps(request) and not _reads(request)):
             return ""
         return f'the response must be a list of steps like ["r", "x", 1], not {format_model_value(response)[:80]}'
     if not request or not are_steps(request):  # The response defines the steps.
@@ -76,9 +84,9 @@ def _is_within(covered: Any, requested: Any) -> bool:
     """Return whether a scan stopped early, as at a `LIMIT`. A range is (low, high), perhaps with a predicate."""
     match covered, requested:
         case (low, high, *predicate), (lowest, highest, *requested_predicate) if predicate == requested_predicate:
-            is_low_within = lowest is None or (type(low) is type(lowest) and low >= lowest)
-            is_high_within = highest is None or (type(high) is type(highest) and high <= highest)
-            return is_low_within and is_high_within
+            bounds = [bound for bound in (lowest, low, high, highest) if bound is not None]
+            is_widened = (low is None and lowest is not None) or (high is None and highest is not None)
+            return not is_widened and {*map(type, bounds)} in ({int}, {str}) and bounds == sorted(bounds)
     return False
 
 

@@ -20,7 +20,8 @@ from splitbrain.support.garbage_collection import without_collector
 from ..checker import Budget, Checker
 from ..consistency.clients import SPLIT_SESSIONS_REASON, missing_clients_reason, rejoin_sessions
 from ..linearizability.remaining_budget import Deadline
-from ..signatures import Signatures
+from ..models.transaction_responses import missing_results
+from ..signatures import Signature, Signatures
 from ..time_limit import TooLongError, in_time, time_limit
 from ..verdict import Validity, Verdict
 from .levels import (
@@ -58,6 +59,8 @@ class Isolation:
     """
 
     level: str = ""
+    echoed: bool = False
+    """Whether a null response to a transaction that reads is a violation. Otherwise it makes the level unknown."""
     _is_default: bool = field(default=False, init=False, repr=False)
 
     def __post_init__(self) -> None:
@@ -71,7 +74,8 @@ class Isolation:
         return self.level
 
     def signatures(self, history: History) -> Signatures:
-        return signatures_in(history)
+        declared = signatures_in(history)
+        return {**declared, "txn": Signature(mismatch=missing_results)} if self.echoed else declared
 
     def check(self, history: History, budget: Budget) -> Verdict:
         """Check the history's transactions. The budget limits the searches that registers need."""

@@ -33,7 +33,7 @@ def is_unconstrained(history, operation, path, new):
             return True
         case "acquire":  # the last fencing token need only be greater than the others
             return new == NUMBER and operation == history.filter(f="acquire")[-1]
-        case "append" | "swap":  # a number is a length or a row count, which only acknowledges the update
+        case "append":  # a number is a length, which only acknowledges the update
             return new == NUMBER and not path
         case "send":  # offsets may have gaps, so a log's last operation may return any greater one
             return new == NUMBER and operation == history.by_key()[operation.key][-1]

@@ -46,7 +46,7 @@ def acceptable_verdicts(damage):
     peers = [other for other in damage.calls if other.f == call.f and other.id != call.id and other.output is not None]
     if not peers:  # The only response of its kind may be in the recorder's own notation.
         return {"invalid", "unknown", "rejected"}
-    lacks_results = call.f == "txn" and call.output is None
+    lacks_results = call.f == "txn" and call.output is None and not name.startswith("workload:")
     may_be_partial_read = name.endswith("/bank") and len(peers) == 1
     has_no_model = damage.target.subject == "inferred" and all(
         each.f == call.f for each in damage.calls if each.outcome == "ok"

@@ -83,7 +83,7 @@ def scan_that_stops_early(name, call, damaged, correct):
     def is_narrower(step, right):
         match step, right:
             case ("scan", (str(low), str(high)), rows), ("scan", (lowest, highest), right_rows):
-                return lowest <= low and high <= highest and rows == right_rows
+                return lowest <= low <= high <= highest and rows == right_rows
         return step == right
 
     return (

@@ -44,6 +44,7 @@ ENGINES: Final = (
         "the increments differ in size",
         time_fraction=0.5,
     ),
+    Engine("sizes", "sized", ".specialized.sizes:decide", time_fraction=0.5),
     Engine(
         "search",
         "",

@@ -8,6 +8,7 @@ from samples.handmade import Step, build
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.transactions.read_committed import read_committed
 from splitbrain.checkers.verdict import Validity
+from splitbrain.errors import InvalidResponseError
 from splitbrain.histories.operation import Outcome, Value
 
 BUDGET = Budget()
@@ -129,10 +130,10 @@ def test_atomic_commits_always_satisfy_read_committed() -> None:
         assert judged[0] is Validity.VALID, (seed, judged)
 
 
-def test_a_final_read_that_omits_a_key_is_inconclusive() -> None:
+def test_a_final_read_that_omits_a_key_is_malformed() -> None:
     incomplete = txn(9, 2, (r("x", "s1"), r("y", "s1")), (r("x", 1),))
-    reason = '"s1" did not respond to the final reads'
-    assert verdict(txn(0, 0, (w("x", 1), w("y", 1))), incomplete) == (Validity.UNKNOWN, reason)
+    with pytest.raises(InvalidResponseError, match="lacks the step"):
+        verdict(txn(0, 0, (w("x", 1), w("y", 1))), incomplete)
 
 
 def test_a_final_value_with_two_writers_is_inconclusive() -> None:

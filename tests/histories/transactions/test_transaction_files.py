@@ -132,3 +132,21 @@ def test_one_session_on_standard_input(text: str, monkeypatch: pytest.MonkeyPatc
     monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(text.encode())))
     found = judge(transactions_of(load("-")))
     assert found.headline == "serializable holds; strong session read atomic is violated (stale read)"
+
+
+@pytest.mark.parametrize("has_option", [False, True])
+@pytest.mark.parametrize("field", ["ops", "txn"])
+@pytest.mark.parametrize(
+    "event",
+    [
+        '{{"process": {0}, "type": "{1}", "{2}": [["append", "x", {0}]]}}',
+        '{{"client": {0}, "type": "{1}", "f": "txn", "{2}": [["append", "x", {0}]]}}',
+        "{{:process {0}, :type :{1}, :{2} [[:append :x {0}]]}}",
+    ],
+    ids=["process", "client", "edn"],
+)
+def test_events_may_have_their_steps_in_any_field(event: str, field: str, has_option: bool, tmp_path: Path) -> None:
+    path = tmp_path / "history"
+    path.write_text("".join(event.format(client, kind, field) + "\n" for kind in ("invoke", "ok") for client in (1, 2)))
+    history = load(path, fields=f"value={field}" if has_option else "")
+    assert [(op.f, op.output) for op in history] == [("txn", (("append", "x", client),)) for client in (1, 2)]

@@ -97,8 +97,8 @@ def test_the_advice_to_leave_an_operation_out_leads_to_a_verdict(cli):
     assert "--f excluded 1 of 3 operations" in result.stdout
 
 
-def test_the_first_malformed_response_is_reported_with_its_line(cli):
-    save(sequential_history([("add", 1, None), ("read", None, 7), ("sync", None, None)]), "h.jsonl")
+def test_a_response_in_another_notation_is_reported_with_its_line(cli):
+    save(sequential_history([("add", 1, None), ("read", None, 7)]), "h.jsonl")
     result = cli("check", "h.jsonl", "--model", "set-full")
     assert result.exit_code == BAD_INPUT
     assert "h.jsonl:5: operation 1: for the checker set-full, the output of read must be a list" in result.stderr
@@ -198,3 +198,17 @@ def test_a_checker_of_a_user_needs_no_declaration(name, grade, monkeypatch):
     judged = len(result.history) if grade == "valid" else 0
     assert (result.record.grade, result.verdicts[0].judged) == (grade, judged)
     assert json.loads(Path("one/results.json").read_text())["verdicts"][0]["judged"] == judged
+
+
+@pytest.mark.parametrize(
+    ("model", "operations"),
+    [
+        ("set-full", [("add", 1, None), ("read", None, 7), ("read", None, (1,))]),
+        ("cas-register", [("cas", (None, 1), True), ("cas", (1, 2), "maybe")]),
+        ("fenced-mutex", [("acquire", None, 1), ("release", None, None), ("acquire", None, "2")]),
+    ],
+)
+def test_a_malformed_response_among_well_formed_ones_is_a_violation(model, operations):
+    verdict = splitbrain.check(sequential_history(operations), model)
+    assert verdict.grade == "invalid"
+    assert [finding["anomaly"] for finding in verdict.details["findings"]] == ["malformed answer"]

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from cli_runner import Command
 
-from splitbrain.bench.exit_codes import BAD_INPUT
+from splitbrain.bench.exit_codes import INVALID
 
 pytestmark = pytest.mark.usefixtures("in_tmp_path")
 
@@ -177,4 +177,4 @@ def test_the_exception_of_a_client_does_not_change_how_responses_are_read(cli: C
     file = store("pn-counter", '"2"') / "history.edn"
     trace = ':type :info, :exception {:trace [[clojure.lang.AFn invoke "AFn.java" 1]]}'
     file.write_text(file.read_text().replace(":type :info", trace))
-    assert cli("check", file).exit_code == BAD_INPUT
+    assert cli("check", file).exit_code == INVALID
