@@ -74,8 +74,7 @@ def find_malformed_response(
     """Return the error for a response that its operation can never have, such as a number from a `cas`, or None."""
     for checker in checkers:
         try:
-            require_shapes(checker, signatures_of(checker, history), history)
-            next(stages(checker, history, budget))  # Some checkers detect a malformed response only while checking.
+            _decide(checker, history, budget)
         except InvalidResponseError as error:
             return error
         except Exception, SystemExit:  # The check of the complete history reports any other error.
@@ -196,7 +195,21 @@ def _has_well_formed_response(checker: Checker, history: History, error: Invalid
     others = [each for each in examples.values() if each.index != malformed.index]
     items = malformed.output[:MAX_EXAMPLES] if isinstance(malformed.output, tuple) else ()
     candidates = (*others, *(structs.replace(malformed, output=(item,)) for item in items))
-    return any(not find_malformed_response([checker], history.with_operations([each]), budget) for each in candidates)
+    return any(_is_well_formed(checker, history.with_operations([each]), budget) for each in candidates)
+
+
+def _is_well_formed(checker: Checker, history: History, budget: Budget) -> bool:
+    try:
+        _decide(checker, history, budget)
+    except OperationError:
+        return False
+    return True
+
+
+def _decide(checker: Checker, history: History, budget: Budget) -> None:
+    """Raise OperationError for a malformed operation. Some checkers detect one only while checking."""
+    require_shapes(checker, signatures_of(checker, history), history)
+    next(stages(checker, history, budget))
 
 
 def _with_checked_count(

@@ -4,7 +4,7 @@ The input is a list of steps: `["r", key, null]`, `["w", key, value]` or `["appe
 same list with the read values filled in. A transaction is atomic, so linearizable means strictly serializable.
 """
 
-from collections.abc import Hashable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from dataclasses import replace as with_fields
 from typing import Final, cast
 
@@ -177,6 +177,8 @@ def by_component(model: Model, history: History) -> Adapted:
     """
     if len(history) and not any(map(steps, history)):
         raise OperationError("no transaction has any step, so there is nothing to check", history[0].index)
+    mismatch = step_mismatch(history)
+    operations = [_as_executed(operation, mismatch) for operation in history]
     # Union-find over the keys. Transactions on {x, y}, {y, z} and {w} give the components (x, y, z) and w.
     parents: dict[object, object] = {}
     names: dict[object, Value] = {}
@@ -187,7 +189,7 @@ def by_component(model: Model, history: History) -> Adapted:
             key = parents[key]
         return key
 
-    for operation in history.operations:
+    for operation in operations:
         own = [(canonical(key), key) for _, key, _ in steps(operation)]
         names.update(own)
         for key, _ in own:
@@ -198,9 +200,18 @@ def by_component(model: Model, history: History) -> Adapted:
     component_keys = {each: keys[0] if len(keys) == 1 else tuple(keys) for each, keys in members.items()}
 
     def keyed() -> Iterator[Operation]:
-        for operation in history.operations:
+        for operation in operations:
             own = steps(operation)
             yield replace(operation, key=component_keys[root(canonical(own[0][1]))] if own else None)
 
-    signatures = dict.fromkeys(model.functions, Signature(mismatch=step_mismatch(history)))
+    signatures = dict.fromkeys(model.functions, Signature(mismatch=mismatch))
     return Adapted(with_fields(model, signatures=signatures), history.with_operations(keyed()))
+
+
+def _as_executed(operation: Operation, mismatch: Callable[[Value, Value], str]) -> Operation:
+    """Take the steps from a response that fills in a written value, or lists the keys in another order."""
+    request, response = steps(operation), parse_steps(operation.output)
+    if operation.outcome != "ok" or response is None or len(response) != len(request):
+        return operation
+    executed = tuple((name, key, None if name in READS else value) for name, key, value in response)
+    return operation if executed == request or mismatch(request, response) else replace(operation, input=executed)

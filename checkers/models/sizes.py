@@ -1,6 +1,5 @@
 """The queries `size` and `is-empty`, which all queues and stacks accept."""
 
-from collections.abc import Sized
 from dataclasses import replace
 from typing import Final
 from weakref import WeakKeyDictionary
@@ -8,7 +7,7 @@ from weakref import WeakKeyDictionary
 from msgspec import structs
 
 from splitbrain.histories.history import History
-from splitbrain.histories.operation import Operation
+from splitbrain.histories.operation import Operation, Value
 
 from ..signatures import INTEGER, Shape, Signature
 from .bytecode import CompiledStep
@@ -24,7 +23,7 @@ SIZE_QUERIES: Final = frozenset(_SIGNATURES)
 _PLAIN_MODELS: Final[WeakKeyDictionary[object, Model]] = WeakKeyDictionary()
 
 
-def size_steps(values: Sized, query: Operation) -> tuple[Step, ...]:
+def size_steps(values: tuple[Value, ...] | range, query: Operation) -> tuple[Step, ...]:
     """Return the allowed (output, next state) pairs of a query. Some recorders write 1 and 0 for true and false."""
     outputs = (len(values),) if query.f == "size" else (not values, int(not values))
     return tuple((output, values) for output in outputs)

@@ -199,6 +199,7 @@ class _Reader:
     def __init__(self, history: History, rows: Sequence[int], *, phantoms: bool, expanded: bool) -> None:
         self.columns = columns = history.columns
         self._mismatch = step_mismatch(history)
+        self._indexes = range(len(columns)) if history.is_whole else [operation.index for operation in history]
         initial = history.initial
         self.initial = None if initial == () else initial
         self.initial_of = values_by_key(initial)
@@ -212,7 +213,8 @@ class _Reader:
         self.unsure = [t for t, row in enumerate(rows) if columns.outcome[row] == INFO and self._has_read(t, row)]
         if self.expanded:
             outcomes = [columns.outcome[row] for row in rows]
-            expansion = Expansion(self.steps, outcomes, rows, self.initial, phantoms=phantoms)
+            indexes = [self._indexes[row] for row in rows]
+            expansion = Expansion(self.steps, outcomes, indexes, self.initial, phantoms=phantoms)
             self.steps, self.omitted = expansion.steps, self.omitted or expansion.omitted
         if self.initial is not None:
             self.steps = [*map(self._relative_steps, in_time(self.steps))]
@@ -263,7 +265,7 @@ class _Reader:
         request = columns.values[columns.input[row]]
         response = columns.values[columns.output[row]]
         if columns.outcome[row] == OK and (mismatch := self._mismatch(request, response)):
-            raise InvalidResponseError(f"operation {row}: {mismatch}", row)
+            raise InvalidResponseError(f"operation {self._indexes[row]}: {mismatch}", self._indexes[row])
         has_response = columns.outcome[row] == OK and isinstance(response, tuple)
         if not has_response and not are_steps(request):
             raise OperationError(

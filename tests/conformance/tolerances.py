@@ -43,6 +43,8 @@ def stale_read(name, call, damaged, correct):
     """A weaker guarantee lets a read miss writes. The laws test whether it misses too many."""
     if any(fnmatch(name, pattern) for pattern in _STRONG_READS):
         return False
+    if call.f == "cas":
+        return name.startswith("consistency:") and damaged is False
     if call.f != "txn":
         return call.f in ("read", "get", "poll", "committed", "peek", "dequeue", "pop", "drain") and _omits(
             damaged, correct

@@ -11,7 +11,7 @@ from splitbrain.checkers.models import MODELS, NoModelError, by_name, infer
 from splitbrain.checkers.models.model import State
 from splitbrain.checkers.models.values import canonical, format_model_value, same
 from splitbrain.checkers.verdict import Validity
-from splitbrain.errors import HistoryError, UsageError
+from splitbrain.errors import HistoryError, InvalidResponseError, UsageError
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Outcome, Value
 
@@ -238,6 +238,8 @@ def grade_of(model: str, *calls: tuple[str, Value, Value]) -> str:
     """Check sequential calls, each a function with its input and output."""
     try:
         return check(sequential_history(calls), model=model).grade
+    except InvalidResponseError:
+        return "unknown notation"
     except HistoryError:
         return "bad input"
 

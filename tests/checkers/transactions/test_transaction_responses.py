@@ -65,3 +65,16 @@ def test_other_steps_are_a_violation(response, options, source):
 )
 def test_other_notations_for_the_same_steps_are_valid(pairs, source):
     assert check(source(*pairs)).grade == "valid"
+
+
+@pytest.mark.parametrize(("x", "y", "grade"), [(2, None, "valid"), (None, 2, "invalid")])
+def test_the_multi_register_matches_results_by_key(x, y, grade):
+    write = ("txn", (("w", "x", None),), (("w", "x", 2),))
+    read = ("txn", (("r", "x", None), ("r", "y", None)), (("r", "y", y), ("r", "x", x)))
+    assert check(sequential_history([write, read]), "multi-register").grade == grade
+
+
+def test_a_violation_names_its_operation_although_others_are_excluded():
+    operations = [*[("ping", None, None)] * 3, ("txn", WRITE, WRITE), ("txn", REQUEST, WRITE)]
+    verdict = check(sequential_history(operations), f={"ping": None})
+    assert [finding["operations"] for finding in verdict.details["findings"]] == [[4]]

@@ -62,7 +62,7 @@ def generated(random: Random, layout: str, size: int = 90) -> list[dict]:
 
 def mutate_late_steps(random: Random, records: list[dict]) -> None:
     record = random.choice(records[-30:])
-    own = record[random.choice(("in", "out", "out"))] or record["in"]
+    own = record["in" if random.random() < 0.1 else "out"] or record["in"]
     step, other = random.choice(own), random.choice(random.choice(records[-30:])["in"])
     match random.randrange(6):
         case 0:
@@ -77,6 +77,8 @@ def mutate_late_steps(random: Random, records: list[dict]) -> None:
             step[1:] = other[1:]
         case _ if isinstance(step[2], list):
             step[2] = random.choice((step[2][::-1], step[2] * 2, step[2][1:]))
+    if own is record["out"] and random.random() < 0.9:  # A response that differs from its request is left to Python.
+        record["in"] = [[*step[:2], None] if step[0] == "r" else [*step] for step in own]
 
 
 def lines(records: list[dict], separators: tuple[str, str] | None = None) -> bytes:
