@@ -4,10 +4,10 @@
 0. `append`, `enqueue` and `push` return the new length.
 """
 
-from collections.abc import Hashable, Sequence, Set
+from collections.abc import Hashable, Set
 from dataclasses import replace
 from functools import partial
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from msgspec import structs
 
@@ -17,13 +17,11 @@ from splitbrain.histories.operation import Operation, Value
 from .drains import DrainOrderStep
 from .grow_only_sets import are_all_new
 from .model import Adapted, Model, State, Step
+from .model_inference import starts_empty
 from .object_stores import Stored
 from .operation_names import map_operations
-from .queues import COMPILED_STEP
-from .values import canonical, same
-
-MAX_COMPARED_VALUES: Final = 8
-"""The number of values at the tail of a queue that a new value is compared with. It affects only the search time."""
+from .queues import COMPILED_STEP, in_order_of_dequeues
+from .values import same
 
 _KEY_UPDATES: Final = frozenset(("put", "write", "delete", "append"))
 
@@ -38,7 +36,7 @@ def adapted_to_counts(model: Model, history: History, counting: Set[str]) -> Ada
         length_model = _with_count_checks(adapted.model, {"enqueue", "push"})
         is_empty_fifo = adapted.model.step is COMPILED_STEP and not model.initial
         # The checker calls `specialised` with all operations of one object, to get a faster model for them.
-        specialise = partial(_in_order_of_dequeues, length_model) if is_empty_fifo else None
+        specialise = partial(in_order_of_dequeues, length_model) if is_empty_fifo else None
         return structs.replace(adapted, model=replace(length_model, specialised=specialise))
 
     # Sets and key-value stores.
@@ -50,9 +48,13 @@ def adapted_to_counts(model: Model, history: History, counting: Set[str]) -> Ada
         has_number = operation.index in counts or (operation.f in update_names and isinstance(operation.output, int))
         return structs.replace(operation, output=counts.get(operation.index)) if has_number else operation
 
-    return Adapted(
-        _with_count_checks(adapted.model, update_names), map_operations(adapted.history, counted), adapted.notes
-    )
+    counted_history = map_operations(adapted.history, counted)
+    if counting == {"add"} or isinstance(adapted.model.initial, Stored):
+        return Adapted(_with_count_checks(adapted.model, update_names), counted_history, adapted.notes)
+    deletes = {each.index for each in history if each.f == "delete"}
+    # `register:0` starts with a value, whereas `kv:0` only reads a missing key as 0.
+    is_initially_missing = "append" in model.functions and starts_empty(history)
+    return Adapted(_with_existence(adapted.model, deletes, is_initially_missing), counted_history, adapted.notes)
 
 
 def _with_count_checks(model: Model, update_names: Set[str]) -> Model:
@@ -83,35 +85,39 @@ def _with_count_checks(model: Model, update_names: Set[str]) -> Model:
     )
 
 
-def _in_order_of_dequeues(queue: Model, operations: Sequence[Operation]) -> Model:
-    """Return a faster queue model that rejects an enqueue order as soon as later dequeues contradict it.
+def _with_existence(model: Model, deletes: Set[int], is_initially_missing: bool) -> Model:
+    """Return a key-value model that checks counts. A state also says whether the key exists, or None if unknown.
 
-    For example, if a was dequeued before b, then a cannot be enqueued behind b. Without this, the search keeps both
-    orders until the dequeues. Values that no dequeue returns are all replaced by one, so that their order does not
-    matter either. This needs unique values; otherwise the model is returned unchanged.
+    The value cannot tell: a key that reads as "" may be missing or empty. `deletes` has the indexes of the deletes,
+    which adaptation may have turned into writes.
     """
-    added = [canonical(each.input) for each in operations if each.f == "enqueue"]
-    dequeues = [each for each in operations if each.f == "dequeue"]
-    dequeue_of = {canonical(dequeue.output): dequeue for dequeue in dequeues if dequeue.outcome == "ok"}
-    indeterminate = [dequeue for dequeue in dequeues if dequeue.outcome == "info"]
-    placeholder = next(
-        (each.input for each in operations if each.f == "enqueue" and canonical(each.input) not in dequeue_of), None
-    )
+    counted = _with_count_checks(model, {"append"})
 
-    def may_leave_first(value: Value, taker: Operation) -> bool:
-        """Return whether `value`, which is ahead in the queue, can be removed before the dequeue `taker`."""
-        its_dequeue = dequeue_of.get(canonical(value))
-        return not taker.precedes(its_dequeue) if its_dequeue else not all(map(taker.precedes, indeterminate))
+    def has_count(operation: Operation) -> bool:
+        return operation.f in ("put", "write", "delete") and type(operation.output) is int
 
     def step(state: Any, operation: Operation) -> tuple[Step, ...]:
-        if operation.f == "enqueue":
-            if (taker := dequeue_of.get(canonical(operation.input))) is None:
-                return queue.step(state, structs.replace(operation, input=placeholder))
-            if not all(may_leave_first(value, taker) for value in state[-MAX_COMPARED_VALUES:]):
-                return ()
-        return queue.step(state, operation)
+        before, existed = state
+        is_delete = operation.index in deletes or (operation.f in ("put", "write") and operation.input is None)
+        steps = counted.step(before, structs.replace(operation, output=None) if has_count(operation) else operation)
+        if has_count(operation):
+            if existed is None:  # The initial value may represent a missing key.
+                existed = False if _value_in(model, before, operation) is None else before != model.initial or None
+            # A delete returns whether the key existed, and a put the opposite.
+            counts = (0, 1) if existed is None else (int(existed == is_delete),)
+            steps = tuple((count, after) for _, after in steps for count in counts)
+        if operation.f in _KEY_UPDATES:
+            return tuple((output, (after, not is_delete)) for output, after in steps)
+        # Other operations, such as a cas, create the key if they change its value.
+        return tuple((output, (after, state[1] if same(after, before) else None)) for output, after in steps)
 
-    return replace(queue, step=step) if len({*added}) == len(added) else queue
+    return replace(
+        counted,
+        initial=(model.initial, False if is_initially_missing else None),
+        step=step,
+        beside=lambda each: (counted.beside(each), has_count(each), each.index in deletes),
+        describe_state=lambda state: model.describe_state(cast("tuple[State, bool]", state)[0]),
+    )
 
 
 def _allowed_counts(model: Model, change: Operation, before: State, after: Any) -> set[int]:
@@ -122,23 +128,14 @@ def _allowed_counts(model: Model, change: Operation, before: State, after: Any) 
     # `Stored` is the state of an object store.
     if isinstance(before, Stored):
         return {int(before.exists == (change.f == "delete"))}
-    read = structs.replace(change, f="read" if "read" in model.functions else "get", input=None, output=None)
-    # Other states differ by model, so use the output of a read: `step` returns (output, next state) pairs.
-    old: Any = model.step(before, read)[0][0]
-    new: Any = model.step(after, read)[0][0]
+    new = _value_in(model, after, change)
     if change.f == "add":
-        return {len(new) - len(old)}
-    if change.f == "append":
-        # A system may count characters or UTF-8 bytes.
-        return {len(new), len(new.encode(errors="replace")) if isinstance(new, str) else len(new)}
+        return {len(new) - len(_value_in(model, before, change))}
+    # An append. A system may count characters or UTF-8 bytes.
+    return {len(new), len(new.encode(errors="replace")) if isinstance(new, str) else len(new)}
 
-    # A delete returns whether the key existed, and a put the opposite.
-    if old is None:
-        existed = {0}
-    elif before == model.initial:  # The initial value may represent a missing key.
-        existed = {0, 1}
-    else:
-        existed = {1}
-    # Adaptation may have turned a delete into a write of the missing value.
-    is_delete = change.f == "delete" or new is None or after == model.initial
-    return existed if is_delete else {1 - each for each in existed}
+
+def _value_in(model: Model, state: State, change: Operation) -> Any:
+    """Return what a read of the changed key returns. States differ by model, so this asks its `step`."""
+    read = structs.replace(change, f="read" if "read" in model.functions else "get", input=None, output=None)
+    return model.step(state, read)[0][0]

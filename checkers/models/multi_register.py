@@ -4,20 +4,22 @@ The input is a list of steps: `["r", key, null]`, `["w", key, value]` or `["appe
 same list with the read values filled in. A transaction is atomic, so linearizable means strictly serializable.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
+from dataclasses import replace as with_fields
 from typing import Final, cast
 
 from msgspec.structs import replace
 
-from splitbrain.errors import InvalidResponseError, OperationError
+from splitbrain.errors import OperationError
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
+from ..signatures import Signature
 from .bytecode import ALWAYS_FAILS, CompiledStep, Elements, Instruction, Opcode, as_elements
-from .model import ANY, Adapted, Model, State, Step
+from .model import ANY, Adapted, Marks, Model, State, Step
 from .step_kinds import kind
-from .transaction_responses import unrequested_step
-from .values import canonical, format_model_value, same
+from .transaction_responses import step_mismatch
+from .values import canonical, format_model_value
 
 type MicroOperation = tuple[str, Value, Value]
 READS: Final = ("r", "read")
@@ -33,6 +35,7 @@ def multi_register() -> Model:
         step=CompiledStep(step, program, cells, rest=Elements(()), agrees=agrees),
         is_read=lambda operation: all(name in READS for name, _, _ in steps(operation)),
         observes=observes,
+        marks=marks,
         agrees=agrees,
         adapt=by_component,
         assumes="requires strict serializability; Elle checks weaker levels",
@@ -105,24 +108,35 @@ def _cell_value(value: Value) -> object:
 
 
 def observes(operation: Operation, mutator: Operation) -> bool:
+    return not {*marks(operation).needs}.isdisjoint(marks(mutator).leaves)
+
+
+def marks(operation: Operation) -> Marks:
     """A transaction observes the writers of the values and list elements that it read.
 
-    An append also observes writes to its key, because it is legal only if the key holds a list.
+    It also observes every write that replaces a list that it read or appended to. The list may have been written whole,
+    and an append is legal only if the key holds a list.
     """
-    changed = [each for each in steps(mutator) if each[0] not in READS]
+    leaves: list[Hashable] = []
+    needs: list[Hashable] = []
+    for name, key, value in steps(operation):
+        if name in WRITES:
+            leaves += [("replaced", canonical(key)), _mark(key, value)]
+        elif name not in READS:
+            leaves.append(_mark(key, value))
+            needs.append(("replaced", canonical(key)))
     response = (parse_steps(operation.output) or ()) if operation.outcome == "ok" else ()
-    appended = [key for name, key, _ in steps(operation) if name == "append"]
-    for action, changed_key, new in changed:
-        if action in WRITES and any(same(key, changed_key) for key in appended):
-            return True
-        values = [value for name, key, value in response if name in READS and same(key, changed_key)]
-        if action in WRITES and new in (None, ()) and any(value in (None, ()) for value in values):
-            return True  # Null and the empty list are the same value.
-        elements = [each for value in values if isinstance(value, tuple) for each in value]
-        # A list may have been written whole, and added to since.
-        if any(same(each, new) for each in (*values, *elements)) or (elements and action in WRITES):
-            return True
-    return False
+    for name, key, value in response:
+        if name in READS:
+            needs.append(_mark(key, value))
+            if isinstance(value, tuple) and value:
+                needs += [("replaced", canonical(key)), *(_mark(key, element) for element in value)]
+    return Marks(tuple(leaves), tuple(needs))
+
+
+def _mark(key: Value, value: Value) -> Hashable:
+    """Null and the empty list are the same value."""
+    return "value", canonical(key), None if value == () else canonical(value)
 
 
 def _canonical_reads(response: Value) -> object:
@@ -159,11 +173,12 @@ def is_transaction(value: Value) -> bool:
 def by_component(model: Model, history: History) -> Adapted:
     """Set each transaction's key to its connected component: the keys that transactions link to its own.
 
-    Components are independent, so they are checked separately. Raise InvalidResponseError if a response has a step that
-    was not requested, and OperationError if all transactions are empty.
+    Components are independent, so they are checked separately. Raise OperationError if all transactions are empty.
     """
     if len(history) and not any(map(steps, history)):
         raise OperationError("no transaction has any step, so there is nothing to check", history[0].index)
+    mismatch = step_mismatch(history)
+    operations = [_as_executed(operation, mismatch) for operation in history]
     # Union-find over the keys. Transactions on {x, y}, {y, z} and {w} give the components (x, y, z) and w.
     parents: dict[object, object] = {}
     names: dict[object, Value] = {}
@@ -174,9 +189,7 @@ def by_component(model: Model, history: History) -> Adapted:
             key = parents[key]
         return key
 
-    for operation in history.operations:
-        if operation.outcome == "ok" and (why := unrequested_step(operation.input, operation.output)):
-            raise InvalidResponseError(f"operation {operation.index}: {why}", operation.index)
+    for operation in operations:
         own = [(canonical(key), key) for _, key, _ in steps(operation)]
         names.update(own)
         for key, _ in own:
@@ -187,8 +200,18 @@ def by_component(model: Model, history: History) -> Adapted:
     component_keys = {each: keys[0] if len(keys) == 1 else tuple(keys) for each, keys in members.items()}
 
     def keyed() -> Iterator[Operation]:
-        for operation in history.operations:
+        for operation in operations:
             own = steps(operation)
             yield replace(operation, key=component_keys[root(canonical(own[0][1]))] if own else None)
 
-    return Adapted(model, history.with_operations(keyed()))
+    signatures = dict.fromkeys(model.functions, Signature(mismatch=mismatch))
+    return Adapted(with_fields(model, signatures=signatures), history.with_operations(keyed()))
+
+
+def _as_executed(operation: Operation, mismatch: Callable[[Value, Value], str]) -> Operation:
+    """Take the steps from a response that fills in a written value, or lists the keys in another order."""
+    request, response = steps(operation), parse_steps(operation.output)
+    if operation.outcome != "ok" or response is None or len(response) != len(request):
+        return operation
+    executed = tuple((name, key, None if name in READS else value) for name, key, value in response)
+    return operation if executed == request or mismatch(request, response) else replace(operation, input=executed)

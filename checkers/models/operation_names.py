@@ -13,13 +13,21 @@ from typing import Final
 from msgspec.structs import replace
 
 from splitbrain.errors import UsageError
-from splitbrain.histories.column_functions import distinct, distinct_values, group_equal_rows, rows_with, take_rows
+from splitbrain.histories.column_functions import (
+    distinct,
+    distinct_values,
+    filter_rows,
+    group_equal_rows,
+    rows_with,
+    scatter,
+    take_rows,
+)
 from splitbrain.histories.columns import OUTCOMES, Columns
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 from splitbrain.support.garbage_collection import without_collector
 from splitbrain.support.option_lists import split, unquoted
-lazy from splitbrain.histories.formats.vocabulary import operation, set_operations
+lazy from splitbrain.histories.formats.vocabulary import operation, set_operations, size_queries
 
 OK: Final = OUTCOMES.index("ok")
 
@@ -117,6 +125,27 @@ def with_values(history: History, transform: Callable[[Operation], Operation]) -
     )
 
 
+def with_inputs_by_key(history: History, f: str, inputs_by_key: Mapping[Value, Value]) -> History:
+    """Give each successful operation named `f` that has no input the one for its key."""
+    if not history.is_whole:
+        return map_operations(
+            history,
+            lambda each: (
+                replace(each, input=inputs_by_key[each.key])
+                if (each.f, each.outcome, each.input) == (f, "ok", None)
+                else each
+            ),
+        )
+    columns = history.columns
+    rows = filter_rows(filter_rows(_rows_of(columns, {f}), columns.outcome, {OK}), columns.input, {0})
+    keys = take_rows(columns.key, rows)
+    group_of_row, first_rows = group_equal_rows(keys)
+    values = [*columns.values, *(inputs_by_key[columns.values[key]] for key in take_rows(keys, first_rows))]
+    input_ids = columns.input[:]
+    scatter(input_ids, rows, take_rows(array("i", range(len(columns.values), len(values))), group_of_row))
+    return history.with_columns(replace(columns, input=input_ids, values=values))
+
+
 def with_standard_names(history: History, user_names: Mapping[str, str], known: Set[str] = frozenset()) -> History:
     """Rename operations to the models' standard names, such as `compare_and_set` to `cas`.
 
@@ -133,6 +162,7 @@ def with_standard_names(history: History, user_names: Mapping[str, str], known: 
             names = {f: reading.names.get(f, f) if reading else operation(f) for f in unknown}
             if reading is None and set_operations(functions(history)) and not have_no_input(history, {"remove"}):
                 names.pop("remove", None)  # It removes an element of a set, and does not delete a key.
+            names |= size_queries([names.get(f, f) for f in functions(history)])
     return renamed(history, {f: ours for f, ours in {**names, **user_names}.items() if f != ours})
 
 

@@ -20,7 +20,7 @@ from splitbrain.support.garbage_collection import without_collector
 from ..checker import Budget, Checker
 from ..consistency.clients import SPLIT_SESSIONS_REASON, missing_clients_reason, rejoin_sessions
 from ..linearizability.remaining_budget import Deadline
-from ..models.transaction_responses import unrequested_step
+from ..models.transaction_responses import missing_results
 from ..signatures import Signature, Signatures
 from ..time_limit import TooLongError, in_time, time_limit
 from ..verdict import Validity, Verdict
@@ -60,7 +60,7 @@ class Isolation:
 
     level: str = ""
     echoed: bool = False
-    """Whether a response must repeat the request's steps. Otherwise the response defines them, as in Elle's files."""
+    """Whether a null response to a transaction that reads is a violation. Otherwise it makes the level unknown."""
     _is_default: bool = field(default=False, init=False, repr=False)
 
     def __post_init__(self) -> None:
@@ -75,7 +75,7 @@ class Isolation:
 
     def signatures(self, history: History) -> Signatures:
         declared = signatures_in(history)
-        return {**declared, "txn": Signature(mismatch=unrequested_step)} if self.echoed else declared
+        return {**declared, "txn": Signature(mismatch=missing_results)} if self.echoed else declared
 
     def check(self, history: History, budget: Budget) -> Verdict:
         """Check the history's transactions. The budget limits the searches that registers need."""

@@ -10,12 +10,15 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 from splitbrain.checkers import transactions
+from splitbrain.checkers.consistency.causal import causal
 from splitbrain.checkers.consistency.clients import doubtful_client_fields
+from splitbrain.checkers.models.bank_reads import may_have_partial_reads
 from splitbrain.checkers.models.initial_values import SINGLE_VALUE_MODELS
 from splitbrain.checkers.models.model_inference import may_have_versions
 from splitbrain.checkers.models.operation_names import functions
 from splitbrain.checkers.models.values import canonical, is_default
 from splitbrain.checkers.responses import STATUS_CODES
+from splitbrain.checkers.unread_writes import is_from_jepsen
 from splitbrain.checkers.verdict import Validity
 from splitbrain.histories.field_mapping import (
     Ambiguity,
@@ -48,7 +51,7 @@ def assumptions_behind(result: CheckResult, options: CheckOptions) -> Iterator[A
     if result.verdicts[0].validity is not Validity.INVALID:
         return
     initial_values = _other_initial_values(result) if options.initial is None else ()
-    for subject, choices in (*_other_models(result, options), *initial_values):
+    for subject, choices in (*_other_models(result, options), *_other_bank_reads(result), *initial_values):
         yield Ambiguity(subject, choices, only_excuses=True)
 
 
@@ -103,13 +106,26 @@ def _other_models(result: CheckResult, options: CheckOptions) -> Iterator[tuple[
         yield PUT_AND_GET_SUBJECT, taken | {"a queue": check_option("model", "queue")}  # as with `key=jobs`
 
 
+def _other_bank_reads(result: CheckResult) -> Iterator[tuple[str, dict[str, Options]]]:
+    """In Jepsen's tests, a read without an input covers the whole bank. Another recorder may read a few accounts."""
+    history, model = result.choice.history, result.choice.model
+    kind, _, argument = model.name.partition(":") if model and not model.is_own else ("", "", "")
+    if kind != "bank" or "whole" in argument or "partial" in argument:
+        return
+    if not is_from_jepsen(history) and may_have_partial_reads(history):
+        prefix = f"bank:{argument}," if argument else "bank:"
+        choices = {"all": f"{prefix}whole", "only those that it returned": f"{prefix}partial"}
+        yield "the accounts that a read covers", {label: check_option("model", name) for label, name in choices.items()}
+
+
 def _other_initial_values(result: CheckResult) -> Iterator[tuple[str, dict[str, Options]]]:
     """Propose the values that transactions read but never wrote, unless a key has several of them."""
     verdict, history = result.verdicts[0], result.choice.history
     findings: Any = verdict.details.get("findings", ())
     has_unwritten_value = any(finding["anomaly"] == "value nobody wrote" for finding in findings)
-    # `EVERY` has the isolation levels, whose checkers are named after them.
-    if not has_unwritten_value or verdict.checker not in transactions.EVERY or history.initial is not None:
+    # `EVERY` has the isolation levels, whose checkers are named after them. Registers have a `causal` checker too.
+    is_isolation = verdict.checker in transactions.EVERY and causal not in result.choice.checkers
+    if not has_unwritten_value or not is_isolation or history.initial is not None:
         return
     reads = {canonical(read): read for read in _unwritten_reads(history)}.values()  # distinct (key, value) pairs
     values = {canonical(value): value for _, value in reads}
