@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
-from splitbrain.reports.model.pass_rule import TOLERATED
+from splitbrain.reports.model.pass_rule import TOLERATED, UNTESTED_FAULTS
 from splitbrain.reports.model.reason_codes import InconclusiveReason
 lazy from splitbrain.reports.model.record import Grade, RunRecord
 
@@ -111,8 +111,8 @@ def decide(observed: Sequence[Observed], reasons: Sequence[InconclusiveReason] =
 
 
 def least_tolerated(reasons: Sequence[InconclusiveReason]) -> InconclusiveReason | None:
-    """Return the first reason that no command tolerates, or else the first."""
-    return min(reasons, key=lambda reason: reason.code in TOLERATED, default=None)
+    """Return the first reason that no command tolerates. Otherwise prefer one about the system to one about faults."""
+    return min(reasons, key=lambda reason: (reason.code in TOLERATED, reason.code in UNTESTED_FAULTS), default=None)
 
 
 def _summary(failures: Sequence[Observed]) -> str:

@@ -34,6 +34,7 @@ MEANINGS: Final[Mapping[str, str]] = {
     ),
     "refused without cause": ("A conditional write was rejected, although its condition held for the whole request."),
     "one tag for two contents": "Two different contents of an object had the same tag, so conditions miss the change.",
+    "malformed answer": "An operation returned a response that no correct system can give in any state.",
     "version nobody wrote": "A read returned a combination of value and version that no put created.",
     "duplicate append": "A value appears in a string more often than it was appended.",
     "appends in two orders": "Two responses contain the same appended values in different orders.",

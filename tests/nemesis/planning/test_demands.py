@@ -153,7 +153,7 @@ def test_a_server_that_has_crashed_counts_as_away():
 
 
 def test_faults_after_the_heal_do_not_save_an_inert_run():
-    idle = Fault(unit=0, family="kill", at=Trigger(moment="deliver", type="Nothing"), lasts=1)
+    idle = Fault(unit=0, family="kill", at=Trigger(moment="deliver", type="InstallSnapshot"), lasts=1)
     away = Fault(unit=1, family="kill", at=Trigger(moment="served"), until=Trigger(moment="served"), lasts=10 * SECOND)
     assert run("raft", schedule=[idle, away], operations=20).record.grade == "inert"
 

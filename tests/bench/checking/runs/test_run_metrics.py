@@ -119,7 +119,7 @@ def test_the_counts_match_the_history_and_are_stored(tmp_path: Path) -> None:
 
 def test_the_headline_says_that_there_was_no_failover() -> None:
     pause = Fault(unit=0, family="pause", on="leader", at=SECOND, lasts=60 * MILLISECOND)
-    record = run(Test(system="raft", seed=1, schedule=[pause])).record
+    record = run(Test(system="raft", seed=1, schedule=[pause], rate=300, operations=500)).record
     assert record.grade == "valid"
     assert "0 failovers; faults: 1 pause" in record.sentence
     assert (
@@ -137,7 +137,7 @@ never_fails_over = replace(raft, fault_model=replace(raft.fault_model, failover=
 
 def test_no_failover_is_expected_of_a_system_that_promises_none() -> None:
     pause = Fault(unit=0, family="pause", on="leader", at=SECOND, lasts=60 * MILLISECOND)
-    record = run(Test(system=f"{__name__}:never_fails_over", seed=1, schedule=[pause])).record
+    record = run(Test(system=f"{__name__}:never_fails_over", seed=1, schedule=[pause], rate=300, operations=500)).record
     assert (record.tested.leader_faults, record.tested.failovers) == (1, 0)
     assert not (record.tested + RunCounts()).failover_missed, "a campaign adds up the counts"
     assert (record.grade, record.tested.episodes) == ("valid", {"pause": 1})
