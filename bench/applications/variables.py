@@ -7,6 +7,7 @@ from typing import Any, Final
 
 from splitbrain.errors import UsageError
 from splitbrain.support.encoding import read_text
+from splitbrain.support.masking import add_variables
 
 # `$$`, `$NAME`, or the start of `${…}`, whose braces may nest.
 _DOLLAR: Final = re.compile(r"\$(?:(?P<dollar>\$)|(?P<name>[A-Za-z_]\w*)|\{)")
@@ -63,6 +64,7 @@ def read_env_file(path: Path, known: Mapping[str, str], *, is_raw: bool = False)
             defined[name] = interpolate(line["plain"].partition(" #")[0].strip(), in_scope)
         elif name in known:
             defined[name] = known[name]
+    add_variables({name: value for name, value in defined.items() if name not in known})
     return defined
 
 

@@ -39,7 +39,7 @@ def test_python_refuses_a_size_past_its_limit(name, limit, mode):
 def test_a_command_refuses_a_size_past_its_limit(cli, command):
     result = cli(command)
     assert result.exit_code == BAD_INPUT
-    assert "which is the limit" in result.stderr
+    assert "; reduce it" in result.stderr
 
 
 @pytest.mark.parametrize("keys", ["servers = [3, 1000]", f"keys = {[*range(1, 200)]}\nclients = {[*range(1, 200)]}"])
@@ -47,14 +47,14 @@ def test_a_campaign_file_is_refused_past_a_limit(cli, keys):
     Path("big.toml").write_text(f'system = "raft"\n{keys}\n')
     result = cli("campaign big.toml")
     assert result.exit_code == BAD_INPUT
-    assert "which is the limit" in result.stderr
+    assert "; reduce it" in result.stderr
 
 
 @pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="needs ulimit -v")
 def test_the_refusal_needs_little_memory():
     command = ["sh", "-c", 'ulimit -v 400000 && exec "$@"', "sh", *COMMAND, "run", "raft", "--keys", "1000000000"]
-    assert "expected at most 10,000" in subprocess.run(command, capture_output=True, text=True).stderr
+    assert "expected at most 100,000" in subprocess.run(command, capture_output=True, text=True).stderr
 
 
 @pytest.mark.parametrize("mode", ["simulated", pytest.param("real", marks=[pytest.mark.slow, pytest.mark.real_time])])

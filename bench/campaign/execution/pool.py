@@ -24,6 +24,7 @@ from typing import IO, Final, cast
 import msgspec
 
 from splitbrain.support.interrupts import INTERRUPTS, blocked
+from splitbrain.support.masking import unmasked
 from splitbrain.support.module_path import PYTHON, child_variables
 from splitbrain.support.units import SECOND
 
@@ -179,7 +180,7 @@ class Pool:
         lines = worker.lines()
         if lines is None:
             return self._handle_exit(worker)
-        for line in lines:
+        for line in map(unmasked, lines):
             prefix, message = line[:1], line[1:]
             if prefix == PROGRESS:
                 worker.progress = msgspec.json.decode(message, type=Progress)

@@ -19,6 +19,8 @@ from splitbrain.errors import SplitbrainError
 from splitbrain.reports.events.files import as_json
 from splitbrain.support.garbage_collection import SIMULATION_GC_THRESHOLD
 from splitbrain.support.interrupts import blocked, unblocked
+from splitbrain.support.masking import masked
+from splitbrain.support.standard_output import ignore_output_errors
 
 from ...pipeline.slow_run import explaining_slow_run
 from ...runner.progress import Progress
@@ -51,6 +53,7 @@ def main(parent: int, variables: Mapping[str, str | None]) -> None:
     results = os.fdopen(os.dup(1), "wb")
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)  # Systems under test must not read the job stream,
     os.dup2(2, 1)  # or write to the result stream.
+    ignore_output_errors(masks_secrets=True)
     decoder = msgspec.json.Decoder(Job)
     gc.freeze()  # The modules stay until the end.
     gc.set_threshold(SIMULATION_GC_THRESHOLD)
@@ -60,7 +63,7 @@ def main(parent: int, variables: Mapping[str, str | None]) -> None:
         if prefix == PROGRESS and sys.platform != "win32" and not select([], [results], [], 0)[1]:
             return
         with blocked():  # A partial line would corrupt the next one too.
-            results.write(prefix + as_json(message) + b"\n")
+            results.write(prefix + masked(as_json(message)) + b"\n")  # The parent lacks the secrets of runs.
             results.flush()
 
     for line in jobs:

@@ -61,7 +61,7 @@ class Backend(ABC):
         self.clients = tuple(f"c{thread}" for thread in range(config.test.clients))
         self.assertions: AssertionFiles | None = None
         """The files to which the workers write assertions."""
-        self.mask = SecretMask()
+        self.mask = SecretMask(f"{config.test} {config.plan} {[*config.deployment.servers]}")
         self._launcher: Launcher | None = None
 
     @abstractmethod

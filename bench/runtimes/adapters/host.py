@@ -12,6 +12,7 @@ import socket
 import sys
 from collections import deque
 from collections.abc import Iterator
+from contextlib import closing
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -21,10 +22,12 @@ import msgspec
 
 from splitbrain.errors import UsageError
 from splitbrain.nemesis.fault import Fault
+from splitbrain.support.limits import LOG_QUOTA, LogLimitError, quota
 from splitbrain.systems.database import Site, dial, ports_of, programs_of
 
 from ..assertions.files import READ_BYTES, Chunk, Deliver
 from ..processes.launch import die_with_parent_prefix
+from ..processes.log_limit import LogLimit
 from ..processes.networks.network import Loopback, Network, Proxies
 from ..processes.shims.interceptor import Interceptor
 from .driver_stubs import system_without_drivers
@@ -49,6 +52,8 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
     groups: dict[str, str] = {}
     proxy_seed: int | None = None
     """The seed of the proxies, if the server's connections go through proxies."""
+    log_limit: int = msgspec.field(default_factory=lambda: quota(LOG_QUOTA))
+    """The bytes that the server may print. The quota is set on Splitbrain's machine, not on the host."""
 
 
 class LinkRequest(msgspec.Struct, frozen=True):
@@ -71,6 +76,7 @@ class HostResponse(msgspec.Struct, frozen=True, kw_only=True):
     results: list[str] = []
     exit_code: int | None = None
     log: bytes = b""
+    is_log_too_long: bool = False
     counts: dict[int, int] = {}
     assertions: list[Chunk] = []
     has_more: bool = False
@@ -93,11 +99,16 @@ def main() -> None:
             return
         try:
             respond(setup_response)
-            with server.log.open("a+b", buffering=0) as log:
+            log_errors: list[LogLimitError] = []
+            log_limit = LogLimit({setup.name: server.log}, log_errors.append, setup.log_limit)
+            with closing(log_limit), server.log.open("a+b", buffering=0) as log:
                 for request in requests:
                     response = _handle_request(server, network, msgspec.json.decode(request, type=LinkRequest | str))
                     response = msgspec.structs.replace(
-                        response, exit_code=server.exit_code, log=log.read(MAX_LOG_CHUNK_BYTES)
+                        response,
+                        exit_code=server.exit_code,
+                        log=log.read(MAX_LOG_CHUNK_BYTES),
+                        is_log_too_long=bool(log_errors),
                     )
                     server.read_assertions()
                     respond(_with_assertions(response, chunks))

@@ -68,6 +68,7 @@ class LocalServer(Server):
         self.commands = commands_of(self.database, self.site)
         shims = [shim.environment() for shim in (self.clock, self.disk) if shim is not None]
         environment = together(environment_of(self.database, self.site), *shims)  # Joins LD_PRELOAD lists.
+        self.on_launch(self.commands, environment)
         for command in self.commands:
             if command and os.path.isabs(command[0]) and (hint := noexec_hint(command[0])):
                 raise UsageError(hint)

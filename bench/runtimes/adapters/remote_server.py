@@ -11,6 +11,7 @@ import msgspec
 
 from splitbrain.errors import ContractError
 from splitbrain.nemesis.family import Family
+from splitbrain.support.limits import LOG_QUOTA, LogLimitError, quota
 from splitbrain.systems.database import Adapter, Site
 
 from ..assertions.files import Deliver
@@ -127,7 +128,7 @@ class RemoteServer(Server):
 
     def watch(self, call: Caller, on_change: OnChange, clock: RunClock, interval: Callable[[], float]) -> None:
         super().watch(call, on_change, clock, interval)
-        clock.spawn(self._poll_host)
+        clock.spawn(lambda: self._poll_host(on_change))
 
     def close(self) -> None:
         super().close()
@@ -135,9 +136,12 @@ class RemoteServer(Server):
         with self._lock:
             self._connection.close()
 
-    def _poll_host(self) -> None:
+    def _poll_host(self, on_change: OnChange) -> None:
         while not self.closed.wait(2 * POLL_INTERVAL_SECONDS):
-            self.request("poll")
+            if self.request("poll").is_log_too_long:
+                self.error = LogLimitError(self.name, quota(LOG_QUOTA))
+                on_change(self.error)
+                return
 
     def request(self, verb: LinkRequest | str) -> HostResponse:
         """Call a method of the host's server, or change a link. "poll" only fetches its output and status."""

@@ -1,7 +1,7 @@
-"""Masks the secrets from `set_up` in everything that leaves the runtime.
+"""Masks a run's own secrets in everything that leaves the runtime: those of its servers' commands and of `set_up`.
 
-These secrets belong to one run, but its results travel to other processes, such as a campaign's main process. So they
-are masked at their source, unlike the secrets of the environment (splitbrain/support/masking/).
+A later command cannot restore them, unlike the secrets of the environment (splitbrain/support/masking/). So they are
+masked at their source, and a stored failure still equals that of its replay.
 """
 
 import os
@@ -15,7 +15,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from splitbrain.support.masking import add_run_secrets, mask_in_place
-from splitbrain.support.masking.mask import Mask
+from splitbrain.support.masking.mask import Mask, is_own_text
+from splitbrain.support.masking.recognition import secrets_in, secrets_in_command
 from splitbrain.systems.stores.values import STORED_VALUE
 
 from ...definition.secret_files import is_data
@@ -34,15 +35,34 @@ TEXT_FIELDS: Final = frozenset(
 
 
 class SecretMask:
-    """Changes nothing until `add` has been called with a secret."""
+    """Changes nothing until it has a secret. `test` is the text of the test, which a replay needs unchanged."""
 
-    def __init__(self) -> None:
-        self._mask = Mask({})
+    def __init__(self, test: str = "") -> None:
+        self._test = test
+        self._secrets: dict[str, str] = {}
+        self._mask: Mask | None = None
 
     def add(self, secrets: Mapping[str, object]) -> None:
-        values = dict(_leaves("", secrets))
-        self._mask = Mask({value: f"set_up{name}" for name, value in values.items()})
-        add_run_secrets(values)  # An adapter's outputs are checked unchanged, and masked only when they are saved.
+        """Add the values that `set_up` has returned."""
+        values = dict(_leaves("set_up", secrets))
+        self._add({value: name for name, value in values.items()}, recognized=secrets_in(values))
+
+    def add_launch(self, commands: Sequence[Sequence[str]], environment: Mapping[str, str]) -> None:
+        """Add the secrets with which a server starts."""
+        found = secrets_in({name: str(value) for name, value in environment.items()})
+        for command in commands:
+            found |= secrets_in_command(command)
+        secrets = {secret: name for secret, name in found.items() if secret not in self._test}
+        # A word, as in `AUTH_DB=orders`, may also be part of a later run's fault schedule.
+        self._add(secrets, recognized={secret: name for secret, name in secrets.items() if not secret.isalpha()})
+
+    def _add(self, secrets: Mapping[str, str], recognized: Mapping[str, str]) -> None:
+        """The `recognized` ones are also masked in all that is saved, such as outputs, which are checked unchanged."""
+        if new := {secret: name for secret, name in _unless_own(secrets).items() if secret not in self._secrets}:
+            self._secrets |= new
+            # With other names, the stand-ins differ from those that are restored when a run is read.
+            self._mask = Mask({secret: f"source {name}" for secret, name in self._secrets.items()})
+        add_run_secrets(_unless_own(recognized))
 
     def apply[T](self, value: T) -> T:
         """Mask text, bytes, or the `TEXT_FIELDS` of a struct. Lists and tuples of these are masked too."""
@@ -90,7 +110,7 @@ class SecretMask:
         return event if may_be_correct else replace(event, output=self.apply(event.output))
 
     def _masked(self, value: Any, *, is_text: bool) -> Any:
-        if is_text and isinstance(value, str | bytes):
+        if is_text and self._mask and isinstance(value, str | bytes):
             return self._mask.apply(cast(Any, value))
         if type(value) in (list, tuple):
             return type(value)(self._masked(item, is_text=is_text) for item in value)
@@ -106,9 +126,14 @@ class SecretMask:
 
     def _is_secret_file(self, path: Path) -> bool:
         with suppress(OSError):
-            if is_in_project(path) and is_data(path):
+            if self._mask and is_in_project(path) and is_data(path):
                 return self._mask.has_secret(path.read_bytes())
         return False
+
+
+def _unless_own(secrets: Mapping[str, str]) -> dict[str, str]:
+    """Drop the fixed passwords of the built-in databases, for which a mask would only cost time."""
+    return {secret: name for secret, name in secrets.items() if not is_own_text(secret.encode(errors="replace"))}
 
 
 def _leaves(name: str, value: object) -> Iterator[tuple[str, str]]:

@@ -65,6 +65,7 @@ class ClusterStartup:
     def start(self, setup_server: str) -> Secrets:
         """Start the servers in the order of their groups, and set up the cluster through `setup_server`."""
         for server in self._servers.values():
+            server.on_launch = self._backend.mask.add_launch
             with calling("prepare", server.name):
                 server.prepare()
         for batch in self._batches():

@@ -92,6 +92,7 @@ class TracedServer(Server):
     def start_processes(self) -> None:
         self._relay.restore_power(self.name)
         self.commands, environment = self._call(adapter_calls.commands)
+        self.on_launch(self.commands, environment)
         self.disk.mount()
         for command in self.commands:
             self.machine.start(

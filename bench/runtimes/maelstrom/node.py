@@ -9,7 +9,9 @@ from typing import Any, Final
 
 import msgspec
 
+from splitbrain.errors import ContractError
 from splitbrain.reports.model.origin import CRASH, Origin
+from splitbrain.support.limits import MAX_RESPONSE_BYTES, MEGABYTE
 from splitbrain.systems.node import Node as Contract
 
 from ..crashes.crash import CrashError
@@ -85,7 +87,14 @@ class Node(ABC):
     def lines(self, output: bytes) -> list[bytes]:
         """Buffer a chunk of output, and return the lines that it completes."""
         self._unread += output
-        *lines, self._unread = self._unread.split(b"\n")
+        lines: list[bytearray] = []
+        if b"\n" in output:  # Splitting a long line again for each chunk would take quadratic time.
+            *lines, self._unread = self._unread.split(b"\n")
+        if len(self._unread) > MAX_RESPONSE_BYTES:
+            raise ContractError(
+                f"{self.name} wrote a line of more than {MAX_RESPONSE_BYTES // MEGABYTE} MB to standard output, "
+                "which is the limit: end each message with a newline"
+            )
         return [bytes(line) for line in lines if line.strip() and not line.startswith(SDK_BANNER)]
 
     def _reset_protocol(self, *, up: bool) -> None:

@@ -16,13 +16,15 @@ POLL_SECONDS: Final = 0.05
 class LogLimit:
     """Watches the servers' logs from a thread, because the run's own thread may be waiting, or reading such a log.
 
-    The thread cuts off whatever exceeds the limit, and calls `on_exceeded` once.
+    The thread cuts off whatever exceeds the limit, and calls `on_exceeded` once. The default `limit` is the quota.
     """
 
-    def __init__(self, logs: Mapping[str, Path], on_exceeded: Callable[[LogLimitError], object]) -> None:
+    def __init__(
+        self, logs: Mapping[str, Path], on_exceeded: Callable[[LogLimitError], object], limit: int = 0
+    ) -> None:
         self._logs = logs
         self._on_exceeded = on_exceeded
-        self._limit = quota(LOG_QUOTA)
+        self._limit = limit or quota(LOG_QUOTA)
         self._is_exceeded = False
         self._thread = PeriodicThread(self._watch())
         with blocked():  # The thread inherits the signal mask, so that Ctrl-C reaches the main thread.

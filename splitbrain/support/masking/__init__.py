@@ -10,8 +10,8 @@ from contextlib import suppress
 from itertools import islice
 from typing import Any, Final
 
-from .mask import Mask
 from .recognition import secrets_in
+lazy from .mask import Mask  # It is loaded with the first secret.
 
 BLOCK_BYTES: Final = 1 << 20
 """Large files are masked in blocks of whole lines, of about this size."""
@@ -21,31 +21,21 @@ MAX_RUN_SECRETS: Final = 32
 
 def masked[T: (str, bytes)](content: T) -> T:
     """Replace the secrets of the environment and of recent runs with their stand-ins."""
-    return current_mask().apply(content)
+    return mask.apply(content) if (mask := current_mask()) else content
 
 
 def unmasked[T: (str, bytes)](content: T) -> T:
     """Undo `masked`, for the secrets that this process knows."""
-    return current_mask().undo(content)
+    return mask.undo(content) if (mask := current_mask()) else content
 
 
-def mask_in_place(path: str | os.PathLike[str], mask: Mask) -> None:
+def mask_in_place(path: str | os.PathLike[str], mask: Mask | None) -> None:
     """Mask a file that another process has finished writing."""
-    if not mask:
+    if mask is None:
         return
     with suppress(OSError), open(path, "rb") as lines, open(path, "r+b") as output:
         while block := b"".join(lines.readlines(BLOCK_BYTES)):
             output.write(mask.apply(block))
-
-
-def current_mask() -> Mask:
-    """Return the mask for the secrets that this process knows."""
-    return _KNOWN.mask()
-
-
-def add_run_secrets(values: Mapping[str, str]) -> None:
-    """Also mask the secrets among these named values, which a run has generated."""
-    _KNOWN.add_run_secrets(values)
 
 
 class _KnownSecrets:
@@ -60,27 +50,38 @@ class _KnownSecrets:
         self._snapshot: object = None
         self._seen: set[tuple[str, str]] = set()
         self._of_environment: dict[str, str] = {}
-        self._of_run: dict[str, str] = {}
-        self._mask = Mask({})
-        self.mask()
+        self._of_runs: dict[str, str] = {}
+        self._mask: Mask | None = None
+        self.current_mask()
 
-    def mask(self) -> Mask:
+    def current_mask(self) -> Mask | None:
+        """Return the mask for the secrets that this process knows, if there are any."""
         # This runs for each line of a history. Comparing the underlying dict is much faster than reading `os.environ`.
         if self._environ._data != self._snapshot:
             self._snapshot = self._environ._data.copy()
-            new_variables = self._environ.items() - self._seen
-            self._seen |= new_variables
-            self._update(secrets_in(dict(new_variables)) | self._of_environment, self._of_run)
+            self.add_variables(self._environ)
         return self._mask
 
-    def add_run_secrets(self, values: Mapping[str, str]) -> None:
-        newest_first = secrets_in(values) | self._of_run
-        self._update(self._of_environment, dict(islice(newest_first.items(), MAX_RUN_SECRETS)))
+    def add_variables(self, variables: Mapping[str, str]) -> None:
+        """Treat these variables, such as those of a `.env` file, as part of the environment."""
+        new_variables = variables.items() - self._seen
+        self._seen |= new_variables
+        self._update(secrets_in(dict(new_variables)) | self._of_environment, self._of_runs)
 
-    def _update(self, of_environment: dict[str, str], of_run: dict[str, str]) -> None:
-        if (of_environment, of_run) != (self._of_environment, self._of_run):
-            self._of_environment, self._of_run = of_environment, of_run
-            self._mask = Mask(of_environment | of_run)
+    def add_run_secrets(self, secrets: Mapping[str, str]) -> None:
+        """Also mask these secrets of a run. The values are their names."""
+        newest_first = {**secrets, **self._of_runs}
+        self._update(self._of_environment, dict(islice(newest_first.items(), max(len(secrets), MAX_RUN_SECRETS))))
+
+    def _update(self, of_environment: dict[str, str], of_runs: dict[str, str]) -> None:
+        # A later command knows only the environment, so it can restore a secret only under its name there.
+        of_runs = {secret: name for secret, name in of_runs.items() if secret not in of_environment}
+        if (of_environment, of_runs) != (self._of_environment, self._of_runs):
+            self._of_environment, self._of_runs = of_environment, of_runs
+            self._mask = Mask(of_environment | of_runs)
 
 
 _KNOWN: Final = _KnownSecrets()
+current_mask: Final = _KNOWN.current_mask
+add_variables: Final = _KNOWN.add_variables
+add_run_secrets: Final = _KNOWN.add_run_secrets

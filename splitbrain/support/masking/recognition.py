@@ -1,9 +1,11 @@
-"""Decides which environment variables contain secrets."""
+"""Decides which variables and arguments contain secrets."""
 
 import os
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import pairwise
 from typing import Final
+lazy from urllib.parse import unquote
 
 MIN_SECRET_CHARS: Final = 6
 MIN_RANDOM_CHARS: Final = 16
@@ -34,6 +36,19 @@ def secrets_in(variables: Mapping[str, str]) -> dict[str, str]:
     }
 
 
+def secrets_in_command(words: Sequence[str]) -> dict[str, str]:
+    """Return the secrets in arguments such as `--token=SECRET` and `--requirepass SECRET`, each with its option."""
+    secrets: dict[str, str] = {}
+    for before, word in pairwise(words):
+        name, value = "argument", word
+        if re.match(r"[\w.-]+=", word):
+            name, _, value = word.partition("=")
+        elif re.fullmatch(r"-[\w.-]+", before) and not word.startswith("-"):
+            name = before
+        secrets |= secrets_in({name: value})
+    return secrets
+
+
 def looks_random(word: str) -> bool:
     """Whether a word is long, and is either hexadecimal or often alternates between digits and cases."""
     if len(word) < MIN_RANDOM_CHARS:
@@ -50,7 +65,7 @@ def _secrets_of(name: str, value: str) -> Iterator[str]:
         yield from re.findall(_AFTER_SCHEME_OR_USER, value)
     if "://" in value and "@" in value:
         for password in re.findall(_URL_PASSWORD, value):
-            yield from (password, _percent_decoded(password))
+            yield from (password, unquote(password, errors="surrogateescape"))
     # For example `host=db password=…`, `-Dapi.token=…`, or JSON. The first test saves compiling the pattern.
     if any(word in value.upper() for word in (*_SECRET_WORDS, *_SECRET_WORD_ENDS)) and ("=" in value or "{" in value):
         for setting, text in re.findall(_SETTING, value):
@@ -64,9 +79,10 @@ def _secrets_of(name: str, value: str) -> Iterator[str]:
 
 
 def _is_secret_name(name: str) -> bool:
+    name = name.replace("-", "_").replace(".", "_")
     if name.endswith(_LOCATION_SUFFIXES):
         return False
-    parts = [part.rstrip("0123456789") for part in name.replace("-", "_").replace(".", "_").split("_")]
+    parts = [part.rstrip("0123456789") for part in name.split("_")]
     has_word_end = any(each.endswith(_SECRET_WORD_ENDS) for part in parts for each in (part, part.removesuffix("S")))
     return has_word_end or "PAT" in parts or any(word in name for word in _SECRET_WORDS)
 
@@ -75,8 +91,3 @@ def _is_path(value: str) -> bool:
     """Whether the value is a path, or a list of them. A slash is not enough, because Base64 has slashes."""
     end_of_top_folder = value.find(os.sep, len(value) - len(value.lstrip(os.sep)))
     return end_of_top_folder > 0 and os.path.isdir(os.path.expanduser(value[: end_of_top_folder + 1]))
-
-
-def _percent_decoded(text: str) -> str:
-    data = re.sub(rb"%([0-9A-Fa-f]{2})", lambda escape: bytes([int(escape[1], 16)]), os.fsencode(text))
-    return os.fsdecode(data)

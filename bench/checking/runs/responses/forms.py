@@ -20,7 +20,7 @@ SENTINELS: Final = frozenset({"0", "-1"})
 """Values that may signal a failure where a version is expected, as in `{"index": -1}`."""
 # Matches `n2`, `-1` or `10.0.0.1` as one word. A trailing "…" marks text that was abbreviated.
 _WORD: Final = re.compile(r"-?\w+(?:[-.]\w+)*…?")
-_MASKED_SECRET: Final = re.compile(r"\*{6,}")
+_MASKED_SECRET: Final = re.compile(r"\*\*[*%+^]{4,}")
 
 
 class Form(NamedTuple):

@@ -33,6 +33,7 @@ from tblib import Traceback
 from splitbrain.errors import BenchError, ContractError, SplitbrainError
 from splitbrain.histories.event import Invocation, with_pause
 from splitbrain.histories.operation import Outcome, Value
+from splitbrain.support.standard_output import ignore_output_errors
 from splitbrain.systems import database as databases
 from splitbrain.systems.database import Adapter, Site
 from splitbrain.systems.stores.exchange import Exchange
@@ -113,6 +114,7 @@ class Raised(NamedTuple):
 
 def main() -> None:
     """Serve the bench on the two inherited sockets."""
+    ignore_output_errors(masks_secrets=True)
     launch(int(sys.argv[1]), int(sys.argv[2]))
 
 
