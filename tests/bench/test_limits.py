@@ -11,7 +11,9 @@ from kv_project import COMMAND
 
 from splitbrain import Test, UsageError, run
 from splitbrain.bench.exit_codes import BAD_INPUT
+from splitbrain.bench.runtimes.maelstrom.process_node import ProcessNode
 from splitbrain.bench.runtimes.nodes.links import OutgoingLinks
+from splitbrain.errors import ContractError
 from splitbrain.support import limits
 
 pytestmark = pytest.mark.usefixtures("in_tmp_path")
@@ -81,6 +83,15 @@ def test_a_flood_during_the_start_is_an_error(monkeypatch, system, options):
     monkeypatch.setenv(limits.LOG_QUOTA, "1")
     with pytest.raises(limits.LogLimitError):
         run(system, faults="none", seed=1, servers=1, **options)
+
+
+def test_an_endless_line_of_a_maelstrom_program_is_an_error(tmp_path):
+    node = ProcessNode("n0", ["node"], tmp_path / "n0", tmp_path / "n0.log", print, print)
+    chunk = b" " * limits.MEGABYTE
+    for _ in range(limits.MAX_RESPONSE_BYTES // len(chunk)):
+        assert node.lines(chunk) == []
+    with pytest.raises(ContractError, match="n0 wrote a line of more than 16 MB"):
+        node.lines(b" ")
 
 
 def test_links_between_clients_are_created_on_first_use():

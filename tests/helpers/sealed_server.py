@@ -75,6 +75,7 @@ if __name__ == "__main__":
     _, address, port, *flags = sys.argv
     if "no-root" in flags and os.geteuid() == 0:
         sys.exit("cannot be run as root")
+    sys.stderr.write(os.environ.get("DB_PASSWORD", ""))
     unsealed, lock = threading.Event(), threading.Lock()
     is_restart = os.path.exists("started")
     save("started", "")

@@ -7,6 +7,7 @@ from typing import Any
 from splitbrain import Adapter, Http, Refused, Site, System, Unknown, external, store
 
 COMMAND = f"{sys.executable} -S sealed_server.py {{address}} {{port}}"
+PASSWORD = "marmaladewombat"
 CLIENT = Http(
     write="PUT /{key}/{value}?token={secrets.token}",
     read="GET /{key}?token={secrets.token}",
@@ -104,6 +105,7 @@ misspelled = declare(client=replace(CLIENT, headers={"Token": "{secrets.tokn}"})
 buggy = declare(after_start=lambda site: site.tokn)
 buggy_set_up = declare(set_up=lambda site: {}["y"])
 forgets = declare("forgets", admin={"rotate": refuse, "ping": "PUT /unseal?{secrets.token}"})
+prints_its_password = declare(env={"DB_PASSWORD": PASSWORD})
 crashes = declare("crashes")
 corrupts = declare("corrupts")
 refuses_root = declare("no-root")

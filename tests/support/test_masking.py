@@ -11,9 +11,9 @@ import markupsafe
 import msgspec
 import pytest
 
-from splitbrain.support.masking import masked, unmasked
+from splitbrain.support.masking import add_run_secrets, masked, unmasked
 from splitbrain.support.masking.mask import Mask
-from splitbrain.support.masking.recognition import secrets_in
+from splitbrain.support.masking.recognition import secrets_in, secrets_in_command
 
 TOKEN = "nq7_Zq81Xw93kLm4Pt6RbV2yHd5C"
 PASSWORD = "pä\"s's/w+r d\\1<&>"
@@ -42,6 +42,21 @@ STAND_IN = set("*%+^")
 )
 def test_a_secret_is_recognized(name, value, secret):
     assert secrets_in({name: value})[secret] == name
+
+
+@pytest.mark.parametrize(
+    ("arguments", "secrets"),
+    [
+        ("--requirepass swordfish --port 700000", {"swordfish"}),
+        ("--api-token=swordfish frontend", {"swordfish"}),
+        ("--db postgres://app:swordfish@db/app?a=b", {"swordfish"}),
+        ("-c 'exec server --token=swordfish'", {"swordfish"}),
+        (f"PGPASSWORD=swordfish server {TOKEN}", {"swordfish", TOKEN}),
+        ("--no-auth --verbose --key-file server.pem keys frontend", set()),
+    ],
+)
+def test_the_secrets_of_a_command_are_recognized(arguments, secrets):
+    assert secrets_in_command(["env", *shlex.split(arguments)]).keys() == secrets
 
 
 def test_ordinary_variables_are_not_secrets(tmp_path):
@@ -133,6 +148,14 @@ def test_json_keeps_its_structure(share):
         value = "".join(piece() for _ in range(random.randint(1, 4)))
         record = json.loads(mask.apply(msgspec.json.encode({"type": "ok", "value": value, "again": [value]})))
         assert record == {"type": "ok", "value": record["value"], "again": [record["value"]]}
+
+
+def test_a_run_does_not_change_the_stand_in_of_a_variable(monkeypatch):
+    secret = "shared-with-a-run-7"
+    monkeypatch.setenv("SHARED_TOKEN", secret)
+    stand_in = masked(secret)
+    add_run_secrets({secret: "set_up.token"})
+    assert masked(secret) == stand_in != secret
 
 
 def test_a_variable_stays_masked_after_the_program_has_removed_it(monkeypatch):

@@ -99,6 +99,18 @@ def test_a_redirected_descriptor_keeps_its_earlier_and_later_output():
     assert Path("log").read_text() == "before\nreport\nafter\n"
 
 
+def test_git_ignores_a_run_from_its_start(cli, monkeypatch):
+    seen = []
+
+    def interrupt(path):
+        seen.append(Path("runs/.gitignore").read_text())
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr("splitbrain.bench.storage.run_directory.FileJournal", interrupt)
+    cli("run ping_pong")
+    assert seen == ["*\n"]
+
+
 def test_git_ignores_the_runs_of_a_campaign_from_its_start(cli, monkeypatch):
     seen = []
 

@@ -29,6 +29,7 @@ class Server(base.Server):
     def on_Request(self, ctx, src, msg: base.Request):
         self.token = token = os.environ["API_TOKEN"]
         ctx.log(f"token {token}")
+        print(token)
         if msg.value is None and self.writes > 1:
             ctx.send(src, base.Reply(token))
         else:

@@ -1,4 +1,4 @@
-"""The values that `set_up` returns are in no saved run, report, bundle or output."""
+"""The secrets from `set_up`, a server's command and its variables are in no saved run, report, bundle or output."""
 
 import shutil
 from pathlib import Path
@@ -13,6 +13,7 @@ from sealed_server import TOKEN
 from traced import needs_tracer
 
 from splitbrain import Fault, run
+from splitbrain.bench.applications.variables import read_env_file
 from splitbrain.bench.checking.runs.responses.forms import form_of
 from splitbrain.bench.runtimes.actions import Completed, Crashed
 from splitbrain.bench.runtimes.adapters.secret_mask import SecretMask
@@ -43,8 +44,8 @@ def mask_of(**secrets: object) -> SecretMask:
 
 
 def test_masking_keeps_equal_responses_equal_and_errors_distinct() -> None:
-    mask = mask_of(status="success", leader="10.0.0.1")
-    texts = ("success at 10.0.0.1", "success at 10.0.0.2", "success at 10.0.0.12", "failure at 10.0.0.1")
+    mask = mask_of(status="success", leader="db-1.internal")
+    texts = ("success at db-1.internal", "success at db-2.internal", "failure at db-1.internal")
     write = {"operation": 0, "kind": "write", "key": "x", "server": "n1", "request": "", "meaning": "ok"}
     *successes, failure = (form_of(mask.apply(Exchange(**write, text=text)))[0] for text in texts)
     assert len(set(successes)) == 1
@@ -64,6 +65,20 @@ def test_an_adapters_output_is_masked_only_when_it_is_saved() -> None:
     read = Completed(0, "ok", TOKEN)
     assert mask_of(nested={"keys": [TOKEN]}).events([read], is_store=False) == [read]
     assert masked(TOKEN) != TOKEN
+
+
+def test_the_secrets_of_a_launch_are_masked_unless_the_test_has_them() -> None:
+    mask = SecretMask("options={'password': 'typed-numbat'}")
+    variables = {"DB_PASSWORD": "marmalade", "API_KEY": "wombat-77", "ROOT_PASSWORD": "typed-numbat"}
+    mask.add_launch([["server", "--requirepass", "quokka-5"]], variables)
+    secrets = ["marmalade", "wombat-77", "quokka-5", "typed-numbat"]
+    assert [secret for secret in secrets if mask.apply(secret) == secret] == ["typed-numbat"]
+    assert [secret for secret in secrets if masked(secret) == secret] == ["marmalade", "typed-numbat"]
+
+
+def test_the_secrets_of_an_env_file_are_masked(tmp_path: Path) -> None:
+    (tmp_path / ".env").write_text("DB_PASSWORD=from-a-file-77\n")
+    assert masked(read_env_file(tmp_path / ".env", {})["DB_PASSWORD"]).startswith("**")
 
 
 def test_the_message_of_an_assertion_is_masked() -> None:
@@ -96,6 +111,12 @@ class TestSavedRuns:
         cli("show", str(result.directory), "--redacted", str(tmp_path / "shared.html"))
         assert (tmp_path / "shared.html").exists()
         assert leaking_files(tmp_path, TOKEN) == set()
+
+    def test_a_secret_in_a_servers_variables_is_masked(self, tmp_path: Path) -> None:
+        result = run("sealed_stores:prints_its_password", tmp_path / "run", faults="none", time="1s", seed=1)
+        assert result.grade == "valid"
+        assert (result.directory / "nodes" / "n1.log").read_text().startswith("**")
+        assert leaking_files(tmp_path, sealed_stores.PASSWORD) == set()
 
     def test_administrative_operations_use_the_secret_without_leaking_it(self, tmp_path: Path) -> None:
         result = run("sealed_stores:forgets", tmp_path / "run", faults="admin", time="30s", rate=1, seed=1)

@@ -14,6 +14,7 @@ from splitbrain.bench.definition.hosts import Remote, parse_host
 from splitbrain.bench.pipeline.run import Progress
 from splitbrain.bench.runtimes.adapters.programs import find
 from splitbrain.bench.runtimes.ssh.ssh import connect
+from splitbrain.support.limits import LOG_QUOTA, LogLimitError
 from splitbrain.support.units import SECOND
 from splitbrain.systems.external.etcd.server import Etcd
 
@@ -61,6 +62,13 @@ def test_etcd_is_cut_paused_and_killed(ssh_hosts: sshd.Hosts, tmp_path: Path) ->
         "it came through the jump host"
     )
     assert [host.rules() for host in ssh_hosts.hosts] == ["", "", ""]
+
+
+def test_a_flooded_log_on_a_host_stops_the_run(ssh_hosts: sshd.Hosts, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv(LOG_QUOTA, "1")
+    monkeypatch.chdir(Path(sshd.__file__).parent)
+    with pytest.raises(LogLimitError, match="n1 has printed more than 1 MB"):
+        run("flooding.py:in_store", remote=Remote(hosts=("db1",)), faults="none", seed=1)
 
 
 def test_etcd_is_defragmented_and_shut_down(ssh_hosts: sshd.Hosts, tmp_path: Path) -> None:
