@@ -60,7 +60,7 @@ class LogLimitError(BenchError):
 def require_at_most(name: str, value: int | None, limit: int) -> None:
     """Raise UsageError if the value exceeds the limit."""
     if value is not None and value > limit:
-        raise UsageError(f"{name} is {value:,}: expected at most {limit:,}; reduce it, or split the test")
+        raise UsageError(f"{name} is {value:,}: expected at most {limit:,}; reduce it")
 
 
 def quota(name: str, variables: Mapping[str, str] = os.environ) -> int:

@@ -116,6 +116,12 @@ def test_one_occurrence_is_found_among_many_similar_lines(secret):
     assert mask.apply(secret) != secret
 
 
+def test_a_part_is_masked_after_a_harmless_line_of_the_same_shape():
+    mask = Mask({"order-123456-x": "TOKEN"})
+    assert mask.apply("order-654321-x") == "order-654321-x"
+    assert set(mask.apply("order-123456-x")) <= STAND_IN
+
+
 def test_distinct_secrets_stay_distinct():
     secrets = [*(f"{TOKEN}{number:03}" for number in range(8)), *(f"pw{number:04}" for number in range(1230, 1260))]
     mask = Mask(dict.fromkeys(secrets, "SAME_NAME"))

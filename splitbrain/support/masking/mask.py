@@ -56,7 +56,7 @@ class Mask:
         """Replace the stand-ins with their secrets."""
         if isinstance(content, str):
             return self.undo(content.encode(errors="surrogatepass")).decode(errors="surrogatepass")
-        if b"**" not in content:
+        if b"*" not in content or b"**" not in content:  # The search for one byte is much faster.
             return content
         original = cache(lambda symbols: self._unmasking.replace(symbols, self._unmasking.matches(symbols)))
         return re.sub(_STAND_IN_PART, lambda match: original(match[0]), content)

@@ -3,6 +3,7 @@
 import re
 import sys
 from collections.abc import Iterable, Iterator, Mapping
+from functools import lru_cache
 from itertools import chain
 from typing import Final, NamedTuple
 
@@ -14,7 +15,7 @@ SYNTAX: Final = rb'["\\\x00-\x1f\x7f-\xff]'
 
 _WORD_BYTES: Final = 8
 _DIGITS_TO_ZERO: Final = bytes.maketrans(b"123456789", b"0" * 9)
-_MIN_REPETITIVE_BYTES: Final = 1 << 16
+_MAX_LINE_BYTES: Final = 256
 
 
 class Match(NamedTuple):
@@ -40,6 +41,7 @@ class Substitution:
         self._words = {word for text in self._divisible for word in _all_words(text)}
         self._word_shapes = {word for text in self._divisible for word in _all_words(text.translate(_DIGITS_TO_ZERO))}
         self._word_shapes -= {*_words(b"0" * _WORD_BYTES, 0)}  # A part that has only digits is not replaced.
+        self._line_has_word_shape = lru_cache(1024)(self._has_word_shape)
         self._by_beginning: dict[bytes, list[bytes]] = {}
         for text in {*replacements}.difference(self._divisible).union(abbreviated):
             self._by_beginning.setdefault(text[:MIN_BEGINNING_BYTES], []).append(text)
@@ -48,7 +50,7 @@ class Substitution:
         for beginning in self._by_beginning:
             if beginning in data:
                 yield from self._whole_or_abbreviated(beginning, data)
-        if len(data) < _MIN_REPETITIVE_BYTES or self._may_have_part(data):
+        if self._may_have_part(data):
             for hit in self._words.intersection(chain(_words(data, 0), _words(data, 4))):
                 yield from self._parts(hit.to_bytes(_WORD_BYTES, sys.byteorder), data)
 
@@ -66,9 +68,15 @@ class Substitution:
 
     def _may_have_part(self, data: bytes) -> bool:
         """A quick test for histories and event logs, most of whose lines differ only in their digits."""
-        shapes = b"\n".join(set(data.translate(_DIGITS_TO_ZERO).split(b"\n")))
-        is_repetitive = len(shapes) < len(data) // _WORD_BYTES
-        return not is_repetitive or not self._word_shapes.isdisjoint(_all_words(shapes))
+        shape = data.translate(_DIGITS_TO_ZERO)
+        if len(shape) <= _MAX_LINE_BYTES:
+            return self._line_has_word_shape(shape)
+        distinct_lines = b"\n".join(set(shape.split(b"\n")))
+        is_repetitive = len(distinct_lines) < len(data) // _WORD_BYTES
+        return not is_repetitive or self._has_word_shape(distinct_lines)
+
+    def _has_word_shape(self, shape: bytes) -> bool:
+        return not self._word_shapes.isdisjoint(_all_words(shape))
 
     def _whole_or_abbreviated(self, beginning: bytes, data: bytes) -> Iterator[Match]:
         for start in _positions(beginning, data):

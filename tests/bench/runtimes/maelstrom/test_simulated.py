@@ -261,7 +261,7 @@ def test_the_trace_follows_a_request_sent_at_the_time_of_the_previous_response()
 
 def test_a_missing_tracer_is_explained(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
     monkeypatch.setattr(simulation, "tracer_unavailable_reason", lambda: "this machine or container forbids ptrace")
-    assert command(["run", "maelstrom", "--bin", "cat", "--mode", "simulated"]) == BAD_INPUT
+    assert command(["run", "maelstrom", "--bin", "cat"]) == BAD_INPUT
     said = capsys.readouterr().err
     assert "programs cannot be simulated here, because this machine or container forbids ptrace: " in said
     assert said.endswith("; or use --mode real\n")
