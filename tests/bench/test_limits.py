@@ -11,7 +11,9 @@ from kv_project import COMMAND
 
 from splitbrain import Test, UsageError, run
 from splitbrain.bench.exit_codes import BAD_INPUT
+from splitbrain.bench.runtimes.maelstrom.process_node import ProcessNode
 from splitbrain.bench.runtimes.nodes.links import OutgoingLinks
+from splitbrain.errors import ContractError
 from splitbrain.support import limits
 
 pytestmark = pytest.mark.usefixtures("in_tmp_path")
@@ -39,7 +41,7 @@ def test_python_refuses_a_size_past_its_limit(name, limit, mode):
 def test_a_command_refuses_a_size_past_its_limit(cli, command):
     result = cli(command)
     assert result.exit_code == BAD_INPUT
-    assert "which is the limit" in result.stderr
+    assert "; reduce it" in result.stderr
 
 
 @pytest.mark.parametrize("keys", ["servers = [3, 1000]", f"keys = {[*range(1, 200)]}\nclients = {[*range(1, 200)]}"])
@@ -47,14 +49,14 @@ def test_a_campaign_file_is_refused_past_a_limit(cli, keys):
     Path("big.toml").write_text(f'system = "raft"\n{keys}\n')
     result = cli("campaign big.toml")
     assert result.exit_code == BAD_INPUT
-    assert "which is the limit" in result.stderr
+    assert "; reduce it" in result.stderr
 
 
 @pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="needs ulimit -v")
 def test_the_refusal_needs_little_memory():
     command = ["sh", "-c", 'ulimit -v 400000 && exec "$@"', "sh", *COMMAND, "run", "raft", "--keys", "1000000000"]
-    assert "expected at most 10,000" in subprocess.run(command, capture_output=True, text=True).stderr
+    assert "expected at most 100,000" in subprocess.run(command, capture_output=True, text=True).stderr
 
 
 @pytest.mark.parametrize("mode", ["simulated", pytest.param("real", marks=[pytest.mark.slow, pytest.mark.real_time])])
@@ -81,6 +83,15 @@ def test_a_flood_during_the_start_is_an_error(monkeypatch, system, options):
     monkeypatch.setenv(limits.LOG_QUOTA, "1")
     with pytest.raises(limits.LogLimitError):
         run(system, faults="none", seed=1, servers=1, **options)
+
+
+def test_an_endless_line_of_a_maelstrom_program_is_an_error(tmp_path):
+    node = ProcessNode("n0", ["node"], tmp_path / "n0", tmp_path / "n0.log", print, print)
+    chunk = b" " * limits.MEGABYTE
+    for _ in range(limits.MAX_RESPONSE_BYTES // len(chunk)):
+        assert node.lines(chunk) == []
+    with pytest.raises(ContractError, match="n0 wrote a line of more than 16 MB"):
+        node.lines(b" ")
 
 
 def test_links_between_clients_are_created_on_first_use():
