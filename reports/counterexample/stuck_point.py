@@ -10,6 +10,7 @@ from typing import Final
 from splitbrain.checkers.linearizability.partial_linearization.state_text import value_text
 from splitbrain.checkers.verdict import Evidence, StuckPoint
 from splitbrain.histories.operation import Operation
+from splitbrain.support.masking import masked
 
 from ..formatting.text import keyed_request, pluralize, printable
 
@@ -65,6 +66,7 @@ def elided(text: str, limit: int = WIDTH) -> str:
     """Shorten the text by removing its middle. The end matters, because strings and queues grow there."""
     if len(text) <= limit:
         return text
+    text = masked(text)  # The ends of a secret may be too short to be recognized later.
     head, tail = text[: limit // 3], text[-(2 * limit // 3) :]
     if ", " in head and ", " in tail:  # Half of an item would show a wrong number.
         return f"{head.rpartition(', ')[0]}, …, {tail.partition(', ')[2]}"

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -135,3 +136,14 @@ def test_a_masked_history_keeps_its_verdict_where_the_secrets_are_unknown(cli, m
     save(history_of(("put", f"{SECRET}-A"), ("get", f"{SECRET}-{read}")), "saved.jsonl")
     monkeypatch.setattr("splitbrain.histories.store.unmasked", bytes)
     assert cli("check --model kv saved.jsonl").exit_code == exit_code
+
+
+@pytest.mark.usefixtures("in_tmp_path")
+def test_the_shortened_labels_of_a_page_have_no_part_of_a_secret(cli, monkeypatch):
+    secret = 'tr0ub4dor/m@de+up "horse"=é9'
+    monkeypatch.setenv("KV_TOKEN", secret)
+    calls = [("write", secret), ("write", "b"), ("read", secret)]
+    records = [{"client": 0, "op": f, "value": value, "start": n, "end": n + 0.5} for n, (f, value) in enumerate(calls)]
+    Path("h.json").write_text(json.dumps(records))
+    cli("check h.json --report page.html", expect=1)
+    assert not re.search("tr0ub|horse", Path("page.html").read_text())
