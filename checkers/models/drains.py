@@ -3,6 +3,7 @@
 A drain removes and returns all elements. For example, `drain → [1, 2]` becomes three dequeues that return 1, 2 and nil.
 """
 
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace as replace_data
 from itertools import count
@@ -12,6 +13,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from splitbrain.histories.history import History
+from splitbrain.histories.initial import initial_value_of
 from splitbrain.histories.operation import Operation, Value
 
 from .bytecode import CompiledStep, Instruction, Opcode
@@ -45,12 +47,14 @@ def as_dequeues(model: Model, history: History) -> Adapted:
     if "drain" not in functions(history):
         return Adapted(model, history)
     numbers = count(1 + max(each.index for each in history.operations))
-    leftover_count = _count_unreturned(history.operations)
+    unreturned = _count_unreturned(history)
     operations: list[Operation] = []
     events: list[Event] = []
     turns: dict[int, Turn] = {}
     for operation in history.operations:
-        parts = [operation] if operation.f != "drain" else list(_dequeues_of(operation, numbers, leftover_count))
+        parts = (
+            [operation] if operation.f != "drain" else [*_dequeues_of(operation, numbers, unreturned[operation.key])]
+        )
         is_uninterrupted = operation.return_ == operation.call + 1 and not history.coarse  # Ties may be reordered.
         if len(parts) > 1 and operation.outcome == "ok" and not is_uninterrupted:
             turns |= {part.index: Turn(operation.index, offset) for offset, part in enumerate(parts, 1)}
@@ -85,6 +89,7 @@ class DrainOrderStep(CompiledStep, frozen=True, kw_only=True, eq=False):
 def with_drain_order(model: Model, turns: Turns) -> Model:
     """Return the queue model, extended to enforce `turns`."""
     plain = cast("CompiledStep", model.step)
+    is_compiled = isinstance(model.step, CompiledStep)  # It is not if each key has its own initial elements.
 
     def step(state: State, operation: Operation) -> tuple[Step, ...]:
         inner, reached = cast("tuple[State, LastTurns]", state)
@@ -113,7 +118,9 @@ def with_drain_order(model: Model, turns: Turns) -> Model:
     return replace_data(
         model,
         initial=(model.initial, ()),
-        step=DrainOrderStep(step, program, cells, plain.rest, plain.agrees, plain=plain, turns=turns),
+        step=DrainOrderStep(step, program, cells, plain.rest, plain.agrees, plain=plain, turns=turns)
+        if is_compiled
+        else step,
         is_read=lambda each: each.index not in turns and model.is_read(each),
         # `beside` declares what `step` depends on, other than the operation's name and input.
         beside=lambda each: (model.beside(each), turns.get(each.index)),
@@ -139,14 +146,21 @@ def _elements(drain: Operation) -> tuple[Value, ...]:
     return () if drain.output is None else (drain.output,)
 
 
-def _count_unreturned(operations: Sequence[Operation]) -> int:
-    """Count the elements that may have been enqueued but were never returned."""
-    returned = 0
-    for operation in operations:
-        if operation.outcome == "ok" and operation.f == "drain":
-            returned += len(_elements(operation))
-        returned += operation.f == "dequeue" and operation.outcome == "ok" and operation.output is not None
-    return max(0, sum(operation.f == "enqueue" and operation.outcome != "fail" for operation in operations) - returned)
+def _count_unreturned(history: History) -> Counter[Value]:
+    """Count for each key the elements that its queue may have held, but that were never returned."""
+    counts = Counter[Value]()
+    for operation in history:
+        key = operation.key
+        if key not in counts:
+            initial = initial_value_of(history.initial, key)
+            counts[key] = len(initial) if isinstance(initial, tuple) else 0
+        if operation.f == "enqueue" and operation.outcome != "fail":
+            counts[key] += 1
+        elif operation.f == "drain" and operation.outcome == "ok":
+            counts[key] -= len(_elements(operation))
+        elif operation.f == "dequeue" and operation.outcome == "ok" and operation.output is not None:
+            counts[key] -= 1
+    return counts
 
 
 def _renumbered(operations: list[Operation], events: list[Event]) -> list[Operation]:
