@@ -48,8 +48,8 @@ def linearizable(model: Model | str, engine: str | None = None) -> Checker:
     if engine is not None and engine not in BY_NAME:
         raise UsageError(f"no engine named {engine!r}: choose one of {', '.join(BY_NAME)}")
     model = model_of(model)
-    # A model with `specialised` adapts itself to an object's complete history, so it cannot check a run in progress.
-    return (_Linearizable if model.specialised else _StreamedLinearizable)(model, engine)
+    # A model that adapts itself to a complete history cannot check a run in progress.
+    return (_Linearizable if model.specialised or model.must_adapt else _StreamedLinearizable)(model, engine)
 
 
 def judge(model: Model, history: History, budget: Budget, engine: str | None = None) -> tuple[KeyVerdict, ...]:
@@ -75,6 +75,10 @@ class _Linearizable(Struct, frozen=True):
 
     def stages(self, history: History, budget: Budget) -> Iterator[Verdict]:
         """Yield the verdict. If it is invalid, yield it again with counterexamples."""
+        if self.model.must_adapt:
+            adapted = self.model.adapt(self.model, history)
+            yield from structs.replace(self, model=adapted.model).stages(adapted.history, budget)
+            return
         unsettled: Sequence[Value] = ()
         recorded = history
         remaining = budget

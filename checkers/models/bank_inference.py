@@ -19,6 +19,7 @@ from typing import cast
 from msgspec import Struct
 from msgspec.structs import replace
 
+from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
 from .bank_reads import account_name, is_malformed, normalized
@@ -44,6 +45,11 @@ def bank_of(balance: int | Balances | None = None, *, overdraft: bool = False, p
     initial_balances = {account_name(name): amount for name, amount in balance} if isinstance(balance, tuple) else {}
     balance = 0 if isinstance(balance, tuple) else balance
     accounts = _Accounts(balance, overdraft, initial_balances)
+
+    def adapt(model: Model, history: History) -> Adapted:
+        translated = normalized(history, initial_balances, partial_reads=partial_reads)
+        return Adapted(with_hints(model, must_adapt=False), translated)
+
     model = Model(
         name="bank",
         functions=frozenset({"transfer", "read"}),
@@ -60,7 +66,8 @@ def bank_of(balance: int | Balances | None = None, *, overdraft: bool = False, p
         observes=observes,
         # `step` depends on the output as well as the input, which a model must declare here.
         beside=lambda operation: operation.output if operation.outcome == "ok" else None,
-        adapt=lambda model, history: Adapted(model, normalized(history, initial_balances, partial_reads=partial_reads)),
+        adapt=adapt,
+        must_adapt=True,
         others=frozenset({"get"}),
         summary="transfer [from, to, amount]; read → balances, never negative (but see bank:overdraft)",
         assumes="" if balance is not None else "initial balances are inferred from the first reads",

@@ -15,6 +15,7 @@ from typing import Any, Final
 import msgspec
 
 from ..formats.field_names import candidate_meanings, fields_suggesting, stem
+from ..formats.parsers.records import decode_line
 from .columns import APPEND, DELETE, READS, WRITES
 from .step_lists import QUERIES, STEPS
 
@@ -73,10 +74,10 @@ def with_steps(data: bytes) -> bytes | None:
 def with_steps_as_value(data: bytes) -> bytes | None:
     """Rename the field with the steps of EDN events, such as `:ops`, to `:value`. Return None for other data."""
     beginning = data[:BEGINNING_BYTES]
-    if b":invoke" not in beginning or b":value" in beginning:
+    if b":value" in beginning:
         return None
     fields = {*re.findall(rb"(:[\w-]+)\s+\[\s*\[:(?:r|read|w|write|append)\s", beginning)}
-    if len(fields) != 1:
+    if len(fields) != 1 or _is_usual_field(min(fields)[1:].decode()):
         return None
     return re.sub(rb"%s(?=\s+\[\s*\[:)" % re.escape(min(fields)), b":value", data)
 
@@ -117,7 +118,7 @@ def _lines(data: bytes) -> Iterator[_Record]:
         found = msgspec.json.decode(data)
     else:
         lines = (b"" if line.startswith(b"```") else line.strip() for line in data.splitlines())
-        found = (msgspec.json.decode(line) if line else {} for line in lines)
+        found = (decode_line(line) if line else {} for line in lines)
     for record in found:
         if not isinstance(record, dict):
             raise msgspec.DecodeError("no record")

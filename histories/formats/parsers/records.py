@@ -41,7 +41,6 @@ _BEFORE_LIST: Final = r'"\s*:\s*(?=\[\s*\{)'
 """Matches the text between a field name and a list of objects."""
 
 _decode = msgspec.json.Decoder(dict[str, Any]).decode
-_document = json.JSONDecoder().raw_decode
 _NEXT: Final = re.compile(r"[^\s,]")
 
 
@@ -72,7 +71,7 @@ class Records(Source):
         """Return the records as written, without extracting nested records or flattening variants."""
         self.warnings.clear()
         if is_json_lines(self.data):
-            return self.lines(_decode)
+            return self.lines(decode_line)
 
         text = self.text()
         if _JSON.match(text) and not has_prose(self.data):
@@ -84,6 +83,24 @@ class Records(Source):
                 return (record for record, self.number in numbered)  # The loop restores each record's line.
         notation = logs.notation_of(text)
         return logs.records(self, text, notation) if notation else rows(self, text)
+
+
+def decode_line(line: bytes) -> Record:
+    """Decode a JSON object. One of its values that repeats a name, as `{"a": 1, "a": 2}` does, keeps all its pairs."""
+    record = _decode(line)
+    # msgspec drops repeated names silently, but is much faster than `json`, even with this test.
+    if line.count(b"{") > 1 and line.count(b":") > msgspec.json.encode(record).count(b":"):
+        return dict(_document(line.decode().strip())[0])
+    return record
+
+
+def _object_of(pairs: list[tuple[str, Any]]) -> Record | list[list[Any]]:
+    """Keep an object as a list of pairs if it repeats a name. Only a record may do that, as some loggers' do."""
+    fields = dict(pairs)
+    return fields if len(fields) == len(pairs) or are_operations([fields]) else [*map(list, pairs)]
+
+
+_document = json.JSONDecoder(object_pairs_hook=_object_of).raw_decode
 
 
 def is_json_lines(data: bytes) -> bool:
@@ -245,8 +262,8 @@ def _documents(source: Source, text: str, offset: int) -> Iterator[Record]:
             source.number = source.number if why == CUT_OFF else getattr(error, "lineno", source.number)
             source.reject_record(why, is_truncated=why == CUT_OFF and not in_array)
             return
-        if isinstance(item, dict):
-            yield item
+        if next_char[0] == "{":
+            yield dict(item)
         elif not item_index and _is_list_of(str, item) and len(item) > 2:
             header = item
         elif header and isinstance(item, list):

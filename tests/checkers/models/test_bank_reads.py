@@ -4,8 +4,9 @@ import json
 
 import pytest
 
-from splitbrain import check
+from splitbrain import Budget, check, linearizable
 from splitbrain.bench.exit_codes import BAD_INPUT, INVALID
+from splitbrain.histories.dictionaries import from_records
 
 FIRST = {"0": 50, "1": 30, "2": 20}
 LAST = {"0": 45, "1": 35, "2": 20}
@@ -95,3 +96,31 @@ def test_reads_that_never_return_balances_are_an_input_error(cli, tmp_path):
         "".join(json.dumps(each) + "\n" for each in records(("transfer", [0, 1, 5], None), ("read", None, 100)))
     )
     assert cli("check", path, "--model", "bank").exit_code == BAD_INPUT
+
+
+@pytest.mark.parametrize(
+    ("last", "grade"),
+    [(LAST, "valid"), ([45, 35, 20], "valid"), ({"0": 45, "1": 35}, "invalid"), (LAST | {"2": None}, "invalid")],
+)
+def test_the_checker_of_a_workload_covers_the_whole_bank(last, grade):
+    operations = [("read", None, FIRST), ("transfer", [0, 1, 5], None), ("read", None, last)]
+    history = from_records(records(*operations))
+    assert linearizable("bank").check(history, Budget()).grade == grade
+
+
+@pytest.mark.parametrize("is_array", [False, True])
+def test_a_json_object_may_not_repeat_an_account(tmp_path, is_array):
+    operations = records(("read", None, FIRST), ("transfer", [0, 1, 5], None), ("read", None, LAST))
+    text = json.dumps(operations) if is_array else "\n".join(map(json.dumps, operations))
+    path = tmp_path / "bank.json"
+    path.write_text(text.replace('"client": 0', '"client": 0, "client": 0') + "\n")
+    assert check(path).grade == "valid"
+    path.write_text(text.replace('{"0": 45', '{"0": 99, "0": 45') + "\n")
+    assert check(path).grade == "invalid"
+
+
+def test_the_name_of_an_account_is_no_option():
+    balances = {"wholesale": 5, "b": 5, "c": 5}
+    reads = [("read", None, {"b": 4}), ("read", None, {"c": 6})]
+    history = records(("read", None, balances), ("transfer", ["b", "c", 1], None), *reads)
+    assert check(history, initial=balances).grade == "unknown"

@@ -3,6 +3,7 @@
 Operations take effect at some moment while they are open, or crash; then some answers are exchanged for others.
 """
 
+import dataclasses
 import random
 from array import array
 from collections.abc import Callable, Iterator, Mapping
@@ -71,6 +72,12 @@ MUTABLE_SET: Final = mutable_sets.adapt(
     by_name("set"), History([Operation(process=0, f="read", outcome="ok", output=(), call=0, return_=1)])
 ).model
 
+
+def _bank(name: str) -> Model:
+    """The generated operations are already in the notation of the model's `step`."""
+    return dataclasses.replace(by_name(name), must_adapt=False)
+
+
 KINDS: Final[Mapping[str, Kind]] = {
     "set": Kind(by_name("set"), random_request(add=ELEMENTS, read=(None,)), SETS),
     "mutable set": Kind(
@@ -87,10 +94,10 @@ KINDS: Final[Mapping[str, Kind]] = {
     "bank of three": Kind(
         bank(3, 3), random_request(transfer=ACCOUNTS, read=((0, 1, 2), (1, 1), (2,))), ((3, 3, 3), (3,), 3)
     ),
-    "bank:3": Kind(by_name("bank:3"), random_request(transfer=ACCOUNTS, read=(None,)), FOUND),
-    "bank": Kind(by_name("bank"), random_request(transfer=ACCOUNTS, read=(None,)), FOUND),
+    "bank:3": Kind(_bank("bank:3"), random_request(transfer=ACCOUNTS, read=(None,)), FOUND),
+    "bank": Kind(_bank("bank"), random_request(transfer=ACCOUNTS, read=(None,)), FOUND),
     "bank:overdraft": Kind(
-        by_name("bank:overdraft"), random_request(transfer=ACCOUNTS, read=(None,)), (*FOUND, ((1, -1),))
+        _bank("bank:overdraft"), random_request(transfer=ACCOUNTS, read=(None,)), (*FOUND, ((1, -1),))
     ),
     "transactions": Kind(by_name("transactions"), on_keys, (("",), ("", ""), (1, "a"), (True,), None)),
     "versioned": Kind(
