@@ -16,7 +16,8 @@ from .value import to_value
 lazy from .dictionaries import as_json
 lazy from .formats.detect import has_operations
 lazy from .formats.inference.exported_table import ORDER_OF_TIES, orders_ties
-lazy from .general_reader import read
+lazy from .store import load_records
+lazy from .transactions.step_objects import with_steps
 
 
 def to_pandas(history: History) -> pd.DataFrame:
@@ -97,13 +98,13 @@ def _inferred(frame: pd.DataFrame, options: Options) -> History:
     # As JSON Lines, the frame goes through the same inference as a file.
     data = plain.to_json(orient="records", lines=True, date_format="iso", date_unit="ns", double_precision=15).encode()
     has_fields = any(option in ("fields", "none") for option, _ in options)
-    if not has_fields and not (data.strip() and has_operations("", data)):
+    if not has_fields and not (data.strip() and has_operations("", with_steps(data) or data)):
         column_names = ", ".join(map(str, frame.columns))
         raise HistoryError(
             f"cannot find the operation or time columns of the data frame (columns: {column_names or 'none'}); "
             "specify them, as in fields='f=COLUMN,type=COLUMN'"
         )
-    history = read("the data frame", data, None, options)
+    history = load_records("the data frame", data, None, options)
     if history.reading:  # the inferred field mapping
         for meaning in ("key", "value", "input", "output"):
             for field in history.reading.fields.get(meaning, ()):

@@ -12,9 +12,8 @@ from typing import Any, TypeGuard
 from splitbrain.errors import HistoryError
 
 from .field_mapping import Options, RawOption, parse, require_effect
-from .general_reader import read
 from .history import History
-from .surrogates import without_lone_surrogates
+from .store import load_records
 
 SOURCE_NAME = "the records"
 
@@ -27,8 +26,7 @@ def from_records(records: Iterable[object], fields: RawOption = "", answers: Raw
 def from_records_with(records: Iterable[object], options: Options) -> History:
     """The same as `from_records`, with parsed options."""
     lines = [json.dumps(_as_dictionary(record), default=as_json) for record in records]
-    data = without_lone_surrogates("\n".join(lines).encode())
-    history = read(SOURCE_NAME, data, None, options) if lines else History()
+    history = load_records(SOURCE_NAME, "\n".join(lines).encode(), None, options) if lines else History()
     # `reading` is the inferred field mapping. An option that matched nothing in the records is a usage error.
     require_effect(history.reading.unused if history.reading else (), options, history.reading)
     return history

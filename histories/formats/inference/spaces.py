@@ -12,14 +12,20 @@ from ...field_mapping import SPACES, Options
 from ..rows.table import Table
 from .builder import MappingBuilder
 
-_DATA: Final = ("key", "input", "value", "output", "expected", "new")
+_DATA: Final = ("key", "input", "value", "output", "expected", "new", "rows")
 _NO_DATA: Final = ("f", "type", "client", "time", "call", "return", "duration")
 
 
 def ask_about_spaces(builder: MappingBuilder, table: Table) -> None:
-    """Offer to keep the spaces that the parser has removed, unless they are padding."""
+    """Restore the spaces that the parser has removed if the user has said so, and otherwise offer that."""
+    for field, texts in cells_to_restore(builder, table).items():
+        table.replace_cells(field, texts)
+
+
+def cells_to_restore(builder: MappingBuilder, table: Table) -> dict[str, dict[int, str]]:
+    """Return the texts, by field and row, whose spaces are declared to be data. Ask if nothing is declared."""
     if not any(text != text.strip() for texts in table.source.spellings.values() for text in texts.values()):
-        return
+        return {}
     others = {text for field in builder.fields_for(*_NO_DATA) for text in table.cells_with_spaces(field).values()}
     kept = {}
     for field in builder.fields_for(*_DATA):
@@ -33,15 +39,13 @@ def ask_about_spaces(builder: MappingBuilder, table: Table) -> None:
         if texts := {row: text for row, text in cells.items() if text != text.strip()}:
             kept[field] = texts
     if not kept:
-        return
+        return {}
 
     declared = builder.user_meaning("", SPACES)
     builder.spellings[SPACES] = declared or "null"
-    if declared == "value":
-        for field, texts in kept.items():
-            table.replace_cells(field, texts)
-    elif not declared:
+    if not declared:
         option = "answers", SPACES
         choices: dict[str, Options] = {"padding": {option: "null"}, "a part of it": {option: "value"}}
         example = next(text for texts in kept.values() for text in texts.values())
         builder.ask(f"what the spaces around a value such as {example[:40]!r} are", choices)
+    return kept if declared == "value" else {}

@@ -4,6 +4,7 @@ CSV has no types, so `1.1` and `1.10` parse to one number, and `NA` and `None` b
 two keys, merging them causes false violations. If they are two values, it hides stale reads.
 """
 
+import re
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from typing import Any, Final
@@ -44,7 +45,7 @@ def _infer_for_values(builder: MappingBuilder, table: Table, row_kinds: Sequence
     written = _texts(table, builder.fields_for("input", "value", "new"), _write_mask(builder, table, row_kinds)) - {""}
     read = _texts(table, builder.fields_for("output", "value"), [kind in READ_OPS for kind in row_kinds])
     if "add" in row_kinds:
-        for text, elements in _lists_with_digit_strings(read):
+        for text, elements in lists_with_digit_strings(read):
             _decide(builder, table, fields, elements, {text}, updates_use_all=False)
 
     for value, spellings in _values_with_several_spellings(written | read):
@@ -57,10 +58,10 @@ def _infer_for_values(builder: MappingBuilder, table: Table, row_kinds: Sequence
         _decide(builder, table, fields, value, texts, updates_use_all=written_spellings == spellings - {""})
 
 
-def _lists_with_digit_strings(texts: set[str]) -> list[tuple[str, list[Any]]]:
+def lists_with_digit_strings(texts: set[str]) -> list[tuple[str, list[Any]]]:
     """Return the cells such as `["5"]` with their elements, if a list such as `[4]` has numbers without quotes."""
     cells = {text: unquoted(text) if text[:1] == '"' else text for text in sorted(texts)}  # Logs quote a whole list.
-    if not any(quote in cell for cell in cells.values() for quote in "\"'"):
+    if not any(re.search(r"""["']\d+["']""", cell) for cell in cells.values()):
         return []
     lists = {text: value for text, cell in cells.items() if type(value := value_of(cell)) is list}
     if not any(int in map(type, elements) for elements in lists.values()):

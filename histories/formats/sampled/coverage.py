@@ -19,6 +19,7 @@ from ...field_mapping import FieldMapping, Options, option_token
 from ..field_names import candidate_meanings
 from ..inference.hints import is_negative
 from ..inference.outcome_evidence import OutcomeEvidence
+from ..inference.spellings import lists_with_digit_strings
 from ..mapping.cells import Cells
 from ..mapping.layout import layout_of
 from ..vocabulary import READ_OPS, WRITE_OPS, is_blank, known_meaning, words
@@ -59,7 +60,7 @@ def require_same_layout(mapping: FieldMapping, excerpt: Excerpt, timeline: Timel
 
 
 def require_one_spelling(mapping: FieldMapping, scan: Scan) -> None:
-    """Require that no number in a CSV file has two spellings, such as `1.5` and `1.50`, which may be distinct strings.
+    """Require that no value in a CSV file has two spellings, such as `1.5` and `1.50`, which may be distinct strings.
 
     Special values such as 0 and null need no check here, because the sample has all their spellings.
     """
@@ -70,6 +71,9 @@ def require_one_spelling(mapping: FieldMapping, scan: Scan) -> None:
         fields = [field for meaning in meanings for field in mapping.fields.get(meaning, ())]
         cells = sum((scan.cells[field] for field in fields if field in scan.cells), array("i"))
         irregular = array("i", distinct(filter_rows(cells, scan.types, {CellType.IRREGULAR})))
+        texts = scan.unparsed_texts(irregular)
+        require(all(text == text.strip() for text in texts), "white space that may belong to a value")
+        require(not lists_with_digit_strings(texts), "numbers with and without quotes")
         if _numbers(scan, irregular):
             numbers = _numbers(scan, array("i", distinct(cells)))
             require(len({*numbers}) == len(numbers), "several spellings of one number")

@@ -161,6 +161,10 @@ class Scan:
         padded = cells + array("i", [NULL]) * len(more)
         return LazyValues(self.data, *self._locations(padded), take_rows(self._step_counts, padded), others)
 
+    def unparsed_texts(self, irregular_cells: array[int]) -> set[str]:
+        """Return the texts of a table's irregular cells, without their quotes."""
+        return {*self._decoded_natively(irregular_cells)}
+
     @cached_property
     def _irregular_values(self) -> dict[int, Any]:
         cells = rows_with(self.types, {CellType.IRREGULAR})

@@ -1,6 +1,6 @@
 """Reads the records of a statement log, and flattens their fields."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property
 from itertools import chain, islice
@@ -35,6 +35,16 @@ class Log(Struct, frozen=True, dict=True):
     names: Sequence[str]
     warnings: Sequence[str] = ()
     truncated_line: int | None = None
+    spellings: Mapping[int, dict[str, str]] = {}
+    """The original texts of cells, as in `Source.spellings`."""
+
+    def with_cells(self, texts: Mapping[str, Mapping[int, str]]) -> Log:
+        """Return a copy with these texts, which are given by field and row."""
+        records = [*self.records]
+        for field, column in texts.items():
+            for row, text in column.items():
+                records[row] = records[row] | {field: text}
+        return replace(self, records=records)
 
     def values(self, field: str) -> list[Any]:
         """The values in a field, without null."""
@@ -45,6 +55,7 @@ class Log(Struct, frozen=True, dict=True):
         """The records as a `Table`. Result rows and parameters are omitted, because they are slow to convert."""
         table = Table(Source(self.path, b""), ())
         table.lines = [*self.lines]
+        table.source.spellings.update(self.spellings)
         for name in self.names:
             column = [record.get(name) for record in self.records]
             types = {*map(type, column)} - {type(None)}
@@ -75,7 +86,7 @@ def read_log(path: str, data: bytes, first: Log) -> Log:
     for record in with_deadline_checks(_as_written(source) if is_plain else source):
         records.append(record)
         lines.append(source.number)
-    log = _log(path, records, lines, source.warnings)
+    log = replace(_log(path, records, lines, source.warnings), spellings=source.spellings)
     return replace(log, truncated_line=source.truncation_error.line) if source.truncation_error else log
 
 

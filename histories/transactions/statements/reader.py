@@ -16,6 +16,7 @@ from splitbrain.support.garbage_collection import without_collector
 from ...field_mapping import NO_OPTIONS, Options, UnsupportedChoice
 from ...formats.inference.builder import MappingBuilder
 from ...formats.inference.guessed_client import possible_clients
+from ...formats.inference.spaces import cells_to_restore
 from ...formats.vocabulary import operation
 from ...history import History
 from ...lost_records import with_lost_records
@@ -76,7 +77,8 @@ def _history(log: Log, options: Options, more: Options = NO_OPTIONS) -> History:
     options = {**options, **more}
     with without_collector():
         builder = _mapping_builder(log, options)
-        statements, labels = statements_of(log, builder)
+        restored = cells_to_restore(builder, log.table)
+        statements, labels = statements_of(log.with_cells(restored) if restored else log, builder)
         warnings = [
             *log.warnings,
             *dict.fromkeys(log.table.source.warnings),
