@@ -21,7 +21,7 @@ from splitbrain.support.advice import spelled
 
 from .checker import Budget, Checker, model_in, stages
 from .linearizability.remaining_budget import Deadline
-from .models.operation_names import listed_inputs, listed_outputs
+from .models.operation_names import listed_inputs, listed_outputs, with_values
 from .models.values import canonical, format_model_value
 from .responses import check_both_meanings, counter_updates
 from .signatures import Signature, Signatures, signatures_of
@@ -29,6 +29,8 @@ from .verdict import Validity, Verdict
 
 IGNORED_OPERATION: Final = "none"
 """The value in `--f NAME=none`, which ignores the operations with that name."""
+RESPONSE_CHECKER: Final = "answers"
+"""The checker's name in the verdict on a malformed response."""
 MAX_VALUE_CHARACTERS: Final = 60
 """Maximum number of characters of a value in an error message."""
 MAX_EXAMPLES: Final = 100
@@ -44,8 +46,7 @@ def validate_and_check(
     `history.source.unjudged` reports unchecked input.
 
     A malformed response is a violation. Raise OperationError for the first operation that no checker supports or whose
-    input has the wrong shape, and for an operation none of whose responses has the right shape: that is a recorder's
-    own notation, or the wrong model.
+    input has the wrong shape, and for a response that may be a recorder's own notation, or that of another model.
 
     `from_workload` means that the checkers' workload generated the operations, as in a run. Then nothing is rejected:
     every malformed response is the system's fault, and unsupported operations are listed in the verdict's reason.
@@ -169,23 +170,45 @@ def _validated_stages(
         require_shapes(checker, signatures, history)
         yield from stages(checker, history, budget) if from_workload else _stages_of_recording(checker, history, budget)
     except InvalidResponseError as error:
-        if not from_workload and not _has_well_formed_response(checker, history, error, budget):
+        if not from_workload and _may_be_own_notation(checker, history, error.operation, budget):
             raise
         finding = {"anomaly": "malformed answer", "value": None, "operations": [error.operation]}
-        yield Verdict("answers", Validity.INVALID, str(error), details={"findings": [finding]})
+        yield Verdict(RESPONSE_CHECKER, Validity.INVALID, str(error), details={"findings": [finding]})
     except OperationError as error:
         if not from_workload:
             raise
         yield Verdict(checker.name, Validity.UNKNOWN, str(error), judged=0)
 
 
-def _has_well_formed_response(checker: Checker, history: History, error: InvalidResponseError, budget: Budget) -> bool:
+def _may_be_own_notation(checker: Checker, history: History, index: int, budget: Budget) -> bool:
+    """Return whether the malformed response of this operation may be the recorder's way to write a correct one."""
+    malformed = next(operation for operation in history if operation.index == index)
+    if not _has_well_formed_response(checker, history, malformed, budget):
+        return True
+
+    # A cas may return true or else the current value. Then its other responses, read as false, must be correct.
+    booleans = {output for output in listed_outputs(history, malformed.f) if type(output) is bool}
+    if len(booleans) != 1:
+        return False
+    opposite = not booleans.pop()
+
+    def as_boolean(operation: Operation) -> Operation:
+        is_unrecorded = operation.output is None and malformed.output is not None
+        is_other = operation.f == malformed.f and operation.outcome == "ok" and type(operation.output) is not bool
+        return structs.replace(operation, output=opposite) if is_other and not is_unrecorded else operation
+
+    try:
+        return _decide(checker, with_values(history, as_boolean), budget).validity is not Validity.INVALID
+    except OperationError:  # Another operation may have such a notation too.
+        return True
+
+
+def _has_well_formed_response(checker: Checker, history: History, malformed: Operation, budget: Budget) -> bool:
     """Return whether the recorder uses the checker's notation for this operation.
 
     Another response of the same operation can show that, and so can one item of the malformed list. Null shows nothing,
     because most notations have it.
     """
-    malformed = next(operation for operation in history if operation.index == error.operation)
     examples: dict[Hashable, Operation] = {}
     for operation in history:
         if operation.f == malformed.f and operation.outcome == "ok" and operation.output is not None:
@@ -206,10 +229,10 @@ def _is_well_formed(checker: Checker, history: History, budget: Budget) -> bool:
     return True
 
 
-def _decide(checker: Checker, history: History, budget: Budget) -> None:
-    """Raise OperationError for a malformed operation. Some checkers detect one only while checking."""
+def _decide(checker: Checker, history: History, budget: Budget) -> Verdict:
+    """Return the verdict, or raise OperationError for a malformed operation. Some are detected only while checking."""
     require_shapes(checker, signatures_of(checker, history), history)
-    next(stages(checker, history, budget))
+    return next(stages(checker, history, budget))
 
 
 def _with_checked_count(

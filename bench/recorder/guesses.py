@@ -17,6 +17,7 @@ from .translation import Translation
 from .unchecked_results import UNCHECKED_DELETE, name_that_ignores
 
 _CACHE_LIMITS: Final = ("maxsize", "max_size", "capacity", "size_limit", "ttl")
+_RETURNING_PREVIOUS: Final = {"inc": "fetch-add", "add": "fetch-add", "cas": "compare-exchange"}
 _SIMILAR_MODELS: Final = {
     "stack": ("queue", "priority-queue", "priority-queue:max"),
     "rmw-register": ("rmw-register:0",),
@@ -100,10 +101,14 @@ def _about_results(translation: Translation) -> Iterator[Guess]:
         question = "a result is a written value in another type: fix the object, or pass as_text=True to Recorder"
         yield Guess(question, ({"as_text": True},))
 
-    increments = {method: "fetch-add" for method, f in translation.names.items() if f in ("inc", "add")}
-    if increments.keys() - declared.keys():
-        question = f"updates may return the previous value: pass f={increments} to Recorder, and name no model"
-        yield Guess(question, ({"names": increments, "model": None},))
+    variants = {
+        method: _RETURNING_PREVIOUS[f]
+        for method, f in translation.names.items()
+        if f in _RETURNING_PREVIOUS and bool not in map(type, translation.results[method])
+    }
+    if variants.keys() - declared.keys():
+        question = f"updates may return the previous value: pass f={variants} to Recorder, and name no model"
+        yield Guess(question, ({"names": variants, "model": None},))
 
     for method, f in translation.names.items():
         is_constant = [*map(type, translation.results[method])] != [bool, bool]

@@ -34,7 +34,7 @@ def save_failure(
     try:
         with wrap_os_errors(runs):
             directory = create_recording(runs, test)
-            save(history.with_warnings((*history.warnings, doubt)) if doubt else history, directory / HISTORY)
+            save(history.with_source(unresolved=doubt), directory / HISTORY)
             if values is not None:
                 save(values, directory / "values.jsonl")
             page = _page(directory.name, checked, doubt)
@@ -44,7 +44,7 @@ def save_failure(
     path = shlex.quote(display_path(directory))
     option = f" --model {shlex.quote(model)}" if model else ""
     inspect = f"Inspect:    splitbrain show {path}"
-    # Only the recorder can raise or settle a doubt, so `check` would give another verdict.
+    # Only the recorder can settle a doubt.
     return [inspect] if doubt else [inspect, f"Recheck:    splitbrain check {path}{option}"]
 
 

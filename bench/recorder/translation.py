@@ -336,7 +336,7 @@ class Translation:
         if f == "acquire" and is_handle(result) and not isinstance(value, tuple | int):  # Those may have a token.
             return operation
         if f in ("cas", "create", "contains"):
-            return replace(operation, output=bool(value) if value in (0, 1) else value)
+            return replace(operation, output=bool(value) if self.returns_booleans(call.name) else value)
         if is_among(result.source, self.specification.unknown):
             return replace(operation, outcome="info")
         if is_among(result.source, self.specification.failed) or (f in ("acquire", "release") and value is False):

@@ -15,7 +15,7 @@ from ..signatures import BOOLEAN, BOOLEAN_OR_NIL, Signature
 from . import grow_only_sets
 from .bytecode import ALWAYS_FAILS, CompiledStep, Instruction, Opcode
 from .model import Adapted, Anomaly, Model, Step, unnamed
-from .operation_names import functions, have_no_input, map_operations
+from .operation_names import functions, have_no_input, map_operations, outputs_of
 from .step_kinds import kind, kind_of
 from .values import canonical, same
 
@@ -61,16 +61,22 @@ def adapt(model: Model, history: History) -> Adapted:
 
 
 def _with_booleans(history: History) -> History:
-    """Convert results of 1 and 0 to booleans, and drop the results of updates that always echo their input."""
+    """Convert results of 1 and 0 to booleans, and drop the results of updates that always echo their input.
+
+    Beside other numbers, 1 and 0 may be sizes or positions, so they stay.
+    """
     completed = (each for each in history if each.outcome == "ok" and each.output is not None)
     echoing = {*_CHANGES} - {each.f for each in completed if not same(each.input, each.output)}
+
+    counting = {f for f in _SIGNATURES if {each for each in outputs_of(history, f) if type(each) is int} - {0, 1}}
 
     def normalized(operation: Operation) -> Operation:
         if operation.f == "read" or operation.outcome != "ok" or type(operation.output) is bool:
             return operation
         if operation.f in echoing or (operation.f in _CHANGES and operation.output is None):
             return replace(operation, output=None)
-        return replace(operation, output=bool(operation.output)) if operation.output in (0, 1) else operation
+        is_boolean = operation.output in (0, 1) and operation.f not in counting
+        return replace(operation, output=bool(operation.output)) if is_boolean else operation
 
     return map_operations(history, normalized)
 

@@ -17,6 +17,7 @@ from splitbrain.histories.history import History
 from splitbrain.histories.operation import Value
 from splitbrain.histories.transactions.columns import APPEND, IF_EMPTY, READS, SCAN, WRITES
 from splitbrain.histories.transactions.step_lists import QUERIES, STEPS, are_steps
+lazy from splitbrain.histories.formats.vocabulary import known_meaning
 
 from .values import format_model_value
 
@@ -43,7 +44,7 @@ def _reads(request: Any) -> bool:
 
 def _mismatch(lists_writes: bool, request: Any, response: Any) -> str:
     if not are_steps(response):
-        may_acknowledge = not isinstance(response, tuple) and (not lists_writes or response in (True, "ok", "OK"))
+        may_acknowledge = not isinstance(response, tuple) and (not lists_writes or known_meaning(response) == "ok")
         if response is None or (may_acknowledge and are_steps(request) and not _reads(request)):
             return ""
         return f'the response must be a list of steps like ["r", "x", 1], not {format_model_value(response)[:80]}'

@@ -1,5 +1,6 @@
 """A response with one damaged part is a violation, unless the reference implementation allows it."""
 
+import dataclasses
 from fnmatch import fnmatch
 
 import pytest
@@ -41,10 +42,20 @@ def verdict_of(damage, route=through_history, **options):
     return verdict
 
 
+def may_stand_for_a_boolean(damage, peers):
+    """Whether the other responses are all true or all false, and the opposite would be allowed here."""
+    booleans = {peer.output for peer in peers if type(peer.output) is bool}
+    if len(booleans) != 1 or type(damage.call.output) is bool:
+        return False
+    opposite = dataclasses.replace(damage, call=damage.call._replace(output=not booleans.pop()))
+    return damage.target.options.level is not None or opposite.is_allowed
+
+
 def acceptable_verdicts(damage):
     call, name = damage.call, damage.target.name
     peers = [other for other in damage.calls if other.f == call.f and other.id != call.id and other.output is not None]
-    if not peers:  # The only response of its kind may be in the recorder's own notation.
+    # The only response of its kind may be in the recorder's own notation.
+    if not peers or may_stand_for_a_boolean(damage, peers):
         return {"invalid", "unknown", "rejected"}
     lacks_results = call.f == "txn" and call.output is None and not name.startswith("workload:")
     may_be_partial_read = name.endswith("/bank") and len(peers) == 1

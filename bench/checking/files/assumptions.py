@@ -10,9 +10,9 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 from splitbrain.checkers import transactions
-from splitbrain.checkers.consistency.causal import causal
 from splitbrain.checkers.consistency.clients import doubtful_client_fields
 from splitbrain.checkers.models.bank_reads import may_have_partial_reads
+from splitbrain.checkers.models.catalogue import split_bank_argument
 from splitbrain.checkers.models.initial_values import SINGLE_VALUE_MODELS
 from splitbrain.checkers.models.model_inference import may_have_versions
 from splitbrain.checkers.models.operation_names import functions
@@ -110,7 +110,7 @@ def _other_bank_reads(result: CheckResult) -> Iterator[tuple[str, dict[str, Opti
     """In Jepsen's tests, a read without an input covers the whole bank. Another recorder may read a few accounts."""
     history, model = result.choice.history, result.choice.model
     kind, _, argument = model.name.partition(":") if model and not model.is_own else ("", "", "")
-    if kind != "bank" or "whole" in argument or "partial" in argument:
+    if kind != "bank" or {"whole", "partial"} & {*split_bank_argument(argument)[1]}:
         return
     if not is_from_jepsen(history) and may_have_partial_reads(history):
         prefix = f"bank:{argument}," if argument else "bank:"
@@ -120,14 +120,9 @@ def _other_bank_reads(result: CheckResult) -> Iterator[tuple[str, dict[str, Opti
 
 def _other_initial_values(result: CheckResult) -> Iterator[tuple[str, dict[str, Options]]]:
     """Propose the values that transactions read but never wrote, unless a key has several of them."""
-    verdict, history = result.verdicts[0], result.choice.history
-    findings: Any = verdict.details.get("findings", ())
-    has_unwritten_value = any(finding["anomaly"] == "value nobody wrote" for finding in findings)
-    # `EVERY` has the isolation levels, whose checkers are named after them. Registers have a `causal` checker too.
-    is_isolation = verdict.checker in transactions.EVERY and causal not in result.choice.checkers
-    if not has_unwritten_value or not is_isolation or history.initial is not None:
+    if not result.has_unwritten_value:
         return
-    reads = {canonical(read): read for read in _unwritten_reads(history)}.values()  # distinct (key, value) pairs
+    reads = {canonical(read): read for read in _unwritten_reads(result.choice.history)}.values()  # distinct pairs
     values = {canonical(value): value for _, value in reads}
     values_by_key = {str(key): value for key, value in reads}
     if not reads or len(values_by_key) < len(reads):

@@ -6,18 +6,20 @@ violations (its *findings*). It is "vacuous" if the history has no violation but
 
 from collections.abc import Sequence
 from functools import cached_property
-from typing import Final
+from typing import Any, Final
 
 from msgspec import Struct
 
 from splitbrain.checkers.advice.lints import lints
 from splitbrain.checkers.checker import Budget
+from splitbrain.checkers.transactions import EVERY
 from splitbrain.checkers.verdict import Validity, Verdict, caveats_in
 from splitbrain.histories.field_mapping import COUNT, FieldMapping
 from splitbrain.histories.history import History
 from splitbrain.reports.formatting.labels import verdict_name
-from splitbrain.support.advice import TIME_OPTION
+from splitbrain.support.advice import TIME_OPTION, spelled
 lazy from splitbrain.checkers.advice.alternative_model import find_accepting_model
+lazy from splitbrain.checkers.consistency.causal import causal
 lazy from splitbrain.reports.model.record import Grade, RunRecord
 
 from ..grades import UNFINISHED, grade_of, is_cut_short
@@ -148,7 +150,22 @@ class CheckResult(Struct, frozen=True, dict=True):
         ambiguities = {*map(str, self.field_mapping.questions)} if self.field_mapping else ()
         of_history = (warning for warning in self.history.warnings if warning not in ambiguities)
         time_notes = (CUT_SHORT_NOTE,) if self.is_cut_short else ()
-        return (*of_history, *self.notes, *self.stage.notes, *time_notes, *self.lints)
+        return (*of_history, *self.notes, *self.stage.notes, *self._initial_value_hint, *time_notes, *self.lints)
+
+    @property
+    def has_unwritten_value(self) -> bool:
+        """Whether a transaction read a value that none wrote, in a history without initial values."""
+        verdict = self.verdicts[0]
+        findings: Any = verdict.details.get("findings", ())
+        # `EVERY` has the isolation levels, whose checkers are named after them. Registers have a `causal` checker too.
+        if self.choice.history.initial is not None or verdict.checker not in EVERY or causal in self.choice.checkers:
+            return False
+        return any(finding["anomaly"] == "value nobody wrote" for finding in findings)
+
+    @property
+    def _initial_value_hint(self) -> tuple[str, ...]:
+        is_relevant = self.record is None and self.has_unwritten_value
+        return (f"if the keys start with values, pass {spelled('initial')}",) if is_relevant else ()
 
     @property
     def notes(self) -> tuple[str, ...]:

@@ -1,10 +1,11 @@
-"""Adds the line number of the invalid response to each counterexample of a history file."""
+"""Adds the line number of the invalid response to each violation in a history file."""
 
 from dataclasses import replace
-from typing import Final
+from typing import Any, Final
 
 from msgspec import structs
 
+from splitbrain.checkers.input_validation import RESPONSE_CHECKER
 from splitbrain.checkers.verdict import Evidence, Verdict
 from splitbrain.histories.history import History
 from splitbrain.histories.line_numbers import LineNumbers
@@ -16,7 +17,7 @@ MAX_REREAD_OPERATIONS: Final = 50_000
 
 
 def with_culprit_lines(result: CheckResult, lines: LineNumbers) -> CheckResult:
-    if not any(verdict.evidence for verdict in result.stage.verdicts):
+    if not any(verdict.evidence or verdict.checker == RESPONSE_CHECKER for verdict in result.stage.verdicts):
         return result
     loaded = lines.history
 
@@ -27,6 +28,10 @@ def with_culprit_lines(result: CheckResult, lines: LineNumbers) -> CheckResult:
         return evidence
 
     def with_lines(verdict: Verdict) -> Verdict:
+        if verdict.checker == RESPONSE_CHECKER:
+            findings: Any = verdict.details["findings"]
+            line = lines.of_response(findings[0]["operations"][0])
+            return replace(verdict, reason=f"line {line}, {verdict.reason}") if line else verdict
         if verdict.checker != "linearizable":
             return verdict
         return replace(verdict, evidence=tuple(map(located, verdict.evidence)))

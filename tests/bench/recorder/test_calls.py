@@ -241,7 +241,7 @@ def test_scripts(script, options, expected):
             assert (verdict.grade == "invalid") == message.startswith("INVALID")
         else:
             doubt = message.splitlines()[0].removeprefix("INCONCLUSIVE  ")
-            assert doubt in load(saved).warnings
+            assert doubt == load(saved).source.unresolved
             assert doubt[1:] in html.unescape((saved / "report.html").read_text())
 
 
