@@ -74,6 +74,9 @@ class _Consistency(Struct, frozen=True):
         return {**dict.fromkeys(self.model.functions, Signature()), **self.model.signatures}
 
     def check(self, history: History, budget: Budget) -> Verdict:
+        if self.model.must_adapt:
+            adapted = self.model.adapt(self.model, history)
+            return _Consistency(adapted.model, self.name).check(adapted.history, budget)
         clock = Deadline(budget)
         try:
             with without_collector(), time_limit(clock.spent):

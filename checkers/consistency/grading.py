@@ -90,6 +90,9 @@ def grade(history: History, model: Model, budget: Budget, suspects: Collection[V
     `suspects` are the keys that may not be linearizable, or None for all keys. If the time runs out, whatever is not
     decided by then is unknown.
     """
+    if model.must_adapt:
+        adapted = model.adapt(model, history)
+        model, history = adapted.model, adapted.history
     try:
         with without_collector(), time_limit(Deadline(budget).spent):
             return _check_weaker_levels(history, model, suspects)

@@ -6,6 +6,9 @@ import pytest
 
 from splitbrain import Budget, check, linearizable
 from splitbrain.bench.exit_codes import BAD_INPUT, INVALID
+from splitbrain.checkers.consistency import grading
+from splitbrain.checkers.consistency.checker import consistency
+from splitbrain.checkers.models import by_name
 from splitbrain.histories.dictionaries import from_records
 
 FIRST = {"0": 50, "1": 30, "2": 20}
@@ -106,6 +109,8 @@ def test_the_checker_of_a_workload_covers_the_whole_bank(last, grade):
     operations = [("read", None, FIRST), ("transfer", [0, 1, 5], None), ("read", None, last)]
     history = from_records(records(*operations))
     assert linearizable("bank").check(history, Budget()).grade == grade
+    assert consistency(by_name("bank"), "sequential").check(history, Budget()).grade == grade
+    assert grading.lines(grading.grade(history, by_name("bank"), Budget()))
 
 
 @pytest.mark.parametrize("is_array", [False, True])
