@@ -86,7 +86,6 @@ PRODUCT_TESTS = {
         {
             "systems/mode_names.py",
             "systems/system.py",
-            "systems/external/declare.py",
             "bench/definition/catalogue.py",
             "bench/definition/defaults.py",
             "bench/definition/test.py",

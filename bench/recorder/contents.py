@@ -22,6 +22,7 @@ from splitbrain.histories.operation import Operation, Value
 from .arguments import history_key
 from .attributes import capacity_of
 from .call_log import Call
+from .exceptions import FULL
 from .snapshots import Snapshot
 from .translation import NONE_ELEMENT, TranslatedCall, Translation, history_of
 from .unchecked_results import UNCHECKED_DELETE, unchecked_methods
@@ -59,24 +60,32 @@ def contents_of(translation: Translation, target: object, *, has_default: bool) 
 
 
 def _lengths(translation: Translation, limit: int) -> Iterator[Contents]:
-    """Count the elements of a queue or a stack, or the holders of a lock. An insert may return the new length."""
+    """Count the elements of a queue or a stack, or the holders of a lock.
+
+    An insert may return the new length. With a `limit`, it succeeds only below that, and raises Full only at it.
+    """
+    specification = translation.specification
+    inserts = {method for method, f in translation.names.items() if f in ("enqueue", "push")}
+    counting = inserts & unchecked_methods(translation)
+    bounded = inserts - specification.names.keys() if limit > 0 and not specification.keyed else set()
+    helpers = _helpers(translation, {**_SIZES, "full": "full", "locked": "full"}, of_keys=False)
+    if not (methods := counting | bounded | _methods(translation, helpers)):
+        return
 
     def step(length: int, operation: Operation) -> tuple[Step, ...]:
         if isinstance(operation.input, int):
             length += operation.input
         results = {"grow": ANY, "len": length, "empty": length == 0, "full": 0 < limit <= length}
-        return ((results[operation.f], length),)
+        return () if bounded and length > limit else ((results[operation.f], length),)
 
-    helpers = _helpers(translation, {**_SIZES, "full": "full", "locked": "full"}, of_keys=False)
-    inserts = {each for each in unchecked_methods(translation) if translation.names.get(each) in ("enqueue", "push")}
-    if not helpers and not inserts:
-        return
     updates = {call: _growth(translation.operation(call)) for call in translation.arguments}
     for call, end in translation.returns.items():
-        if call.name in inserts and end.result:
+        if call.name in counting and end.result:
             updates[call] = replace(updates[call], f="len", output=end.result.value)
+        elif call.name in bounded and end.error and issubclass(end.error, FULL):
+            updates[call] = TranslatedCall("full", None, None, output=True)
     model = Model("length", {"grow", "len", "empty", "full"}, len(_initial_elements(translation)), step)
-    yield Contents(history_of(translation.log, updates | helpers), inserts | _methods(translation, helpers), model)
+    yield Contents(history_of(translation.log, updates | helpers), methods, model)
 
 
 def _growth(operation: TranslatedCall) -> TranslatedCall:

@@ -8,9 +8,10 @@ from typing import Final, Literal
 type Meaning = Literal["missing", "failed", "unknown"]
 """The argument of `Recorder` that declares an exception."""
 
+FULL: Final = (queue.Full, asyncio.QueueFull)
+
 _MISSING: Final = (LookupError, queue.Empty, asyncio.QueueEmpty)
 _MISSING_CLASS_NAMES: Final = ("Empty", "NotFound", "NoSuch", "Miss", "NotExist")
-_FULL: Final = (queue.Full, asyncio.QueueFull)
 _INTERRUPTIONS: Final = (
     *(asyncio.CancelledError, concurrent.futures.CancelledError),
     *(GeneratorExit, KeyboardInterrupt, SystemExit),
@@ -22,7 +23,7 @@ def usual_meaning(error: type[BaseException], f: str, *, can_miss: bool) -> Mean
     looks_missing = issubclass(error, _MISSING) or any(part in error.__name__ for part in _MISSING_CLASS_NAMES)
     if can_miss and (looks_missing or (is_timeout(error) and f in ("dequeue", "pop"))):
         return "missing"
-    is_full = issubclass(error, _FULL) and f in ("enqueue", "push", "put")
+    is_full = issubclass(error, FULL) and f in ("enqueue", "push", "put")
     if is_full or (is_timeout(error) and f in ("acquire", "enqueue", "push")):
         return "failed"
     if issubclass(error, _INTERRUPTIONS):  # The caller gave up, so there is no response.

@@ -60,6 +60,7 @@ def replayed(script, **options):
 
 
 KEYED = {"keyed": True}
+ONE_SLOT = {"target": SimpleNamespace(maxsize=1)}
 TWO_DELETES = "put(1, 5); delete(1) -> True; delete(1) -> True; get(1)"
 SCRIPTS = [
     # Missing values
@@ -166,6 +167,10 @@ SCRIPTS = [
     ("put(1, 5); get(1) -> 5; values() -> [5]", KEYED, "INCONCLUSIVE.*values.. were not checked"),
     ("put(1, 5); get(1) -> 5; values() -> {1: 5}.values()", KEYED, "VALID"),
     ("enqueue(2); qsize() -> 2; dequeue() -> 1; empty() -> False", {"initial": [1]}, "VALID"),
+    ("enqueue(1); enqueue(2) -> queue.Full; dequeue() -> 1; enqueue(3)", ONE_SLOT, "VALID"),
+    ("enqueue(1); dequeue() -> 1; enqueue(2) -> queue.Full", ONE_SLOT, "INCONCLUSIVE.*enqueue.. fit no order"),
+    ("enqueue(1); enqueue(2); dequeue() -> 1", ONE_SLOT, "INCONCLUSIVE.*enqueue.. fit no order"),
+    ("enqueue(1); enqueue(2); dequeue() -> 1", {**ONE_SLOT, "f": {"enqueue": "enqueue"}}, "VALID"),
     # Counters
     ("incr(1) -> 1; delete(1); get(1); incr(1) -> 1", KEYED, "VALID"),
     ("incr() -> 1; delete(); incr() -> 2", {}, "INVALID"),
