@@ -405,7 +405,8 @@ def message_with_line(error: BaseException) -> str:
 
 
 def _with_line(text: str, error: BaseException) -> str:
-    line = line_of(error)
+    # A line of Splitbrain adds nothing to its own message.
+    line = "" if isinstance(error, ContractError) and not own_frames(error) else line_of(error)
     return encodable(f"{text} ({line})" if line and f"({line})" not in text else text)
 
 
