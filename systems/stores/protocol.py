@@ -35,6 +35,7 @@ from .responses import (
     is_pattern,
     matches,
     matching_patterns,
+    may_report_absence,
 )
 from .values import STORED_VALUE
 lazy from .tls import Tls
@@ -255,7 +256,7 @@ class StoreProtocol:
 
         # No client wrote this text. Unless it is empty or looks like a message, pass it on as a corrupt value.
         if self._is_other_message(response):
-            return "unknown"
+            return "unrecognized" if may_report_absence(response.text) else "unknown"
         is_error_message = failure_words(value) and _MESSAGE.fullmatch(value)  # as in `ERR value unavailable`
         return "value" if value and not is_error_message else "unrecognized"
 

@@ -53,6 +53,28 @@ def test_text_beside_a_value_must_be_declared(client: Lines, reads: list[Any], v
     assert verdict_of(steps) == verdict
 
 
+@pytest.mark.parametrize("client", [HTTP, replace(HTTP, value=None), LINES], ids=["whole", "bare", "lines"])
+@pytest.mark.parametrize(
+    ("text", "may_be_lost"),
+    [
+        *((text, True) for text in ("key not found", "NOT_FOUND", "ERR no such key", "error: x does not exist")),
+        *((text, True) for text in ("no value", "ERR unknown key", "error: missing", '{"error": "KeyNotFound"}')),
+        *((text, False) for text in ("no leader", "ERR timeout", "error: not the leader", "leader not found")),
+    ],
+)
+def test_an_error_that_may_report_a_missing_key_hides_no_loss(client: Any, text: str, may_be_lost: bool) -> None:
+    def verdict_with(*operations: tuple[Any, ...]) -> str:
+        texts = ["OK" if f == "write" else text for f, *_ in operations]
+        head = "HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n"
+        framed = [f"{each}\n" if client is LINES else head.format(len(each)) + each for each in texts]
+        connection = Client(client, Servers(n1=[each.encode() for each in framed])).connection
+        return verdict_of([execute(connection, index, *each) for index, each in enumerate(operations)])
+
+    assert (verdict_with(("write", "x", 7), ("read", "x")) != "valid") == may_be_lost
+    if not text.startswith("{"):  # With `value="{value}"`, only words can be a message.
+        assert verdict_with(("read", "x"), ("write", "x", 7)) == "valid"
+
+
 def test_spaces_do_not_pass_for_the_separators_of_appends() -> None:
     client = Client(Redis(), Servers(n1=[b"$4\r\n7_8_\r\n"]))
     damaged = Client(Redis(value="{value}"), Servers(n1=[b"$4\r\n7 8 \r\n"]))
@@ -106,6 +128,7 @@ def test_an_endless_response_fails_a_run_under_a_memory_cap(mode: str, tmp_path:
     capped = ["sh", "-c", 'ulimit -v 2000000; exec "$@" --faults none --no-shrink', "sh", *command]
     done = subprocess.run(capped, cwd=tmp_path, capture_output=True, text=True)
     assert (done.returncode, "exceeds the limit of 16 MB" in done.stdout) == (1, True), done.stdout + done.stderr
+    assert "channels.py" not in done.stdout
 
 
 @needs_tracer

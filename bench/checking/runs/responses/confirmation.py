@@ -76,9 +76,10 @@ class HistoryIndex:
         first_value = text.partition("_")[0].partition(" ")[0]  # Appended values are separated by "_".
         return first_value in self._written_values[self._operations[exchange.operation].key]
 
-    def is_overwrite(self, exchange: Exchange) -> bool:
+    def follows_write(self, exchange: Exchange) -> bool:
+        """Whether a write to the key had been acknowledged before the request. A store cannot delete keys."""
         operation = self._operations[exchange.operation]
-        return exchange.meaning == "ok" and operation.invoked > self._created_at[operation.key]
+        return operation.invoked > self._created_at[operation.key]
 
     def is_witness(self, exchange: Exchange) -> bool:
         operation = self._operations[exchange.operation]
@@ -108,7 +109,7 @@ def _unconfirmed(group: Sequence[Exchange], index: HistoryIndex) -> Iterator[Exc
     declared = {forms[exchange] for exchange in group if exchange.certainty == "certain"}
     witnessed: set[tuple[Form, bool]] = set()
     for exchange in group:
-        variant = forms[exchange], index.is_overwrite(exchange)
+        variant = forms[exchange], exchange.meaning == "ok" and index.follows_write(exchange)
         if variant not in witnessed and index.is_witness(exchange):
             witnessed.add(variant)
     # A store may say `created` once, and `updated` from then on.

@@ -9,9 +9,10 @@ and its `ambiguous_response` tells the user what to declare. The recorded histor
     412 to the retry of a cas              unknown outcome    a failed comparison
     VALUE 14 999                           the value 14       a corrupt value
     200 with an empty body, to a read      a failed read      a lost or corrupt value
+    200 no such key, after a write         a failed read      a lost value
 
 Fewer results can only make a history valid, and more can only make it invalid. So one check covers all combinations
-in each direction. The last two rows need none, because a corrupt value is always a violation.
+in each direction. The last three rows need none, because a lost or corrupt value is always a violation.
 """
 
 import re
@@ -29,7 +30,7 @@ from splitbrain.histories.event import Completion, Event, NemesisEvent
 from splitbrain.histories.history import History
 from splitbrain.systems.database import READS
 from splitbrain.systems.stores.exchange import Exchange
-from splitbrain.systems.stores.responses import failure_words, is_readable
+from splitbrain.systems.stores.responses import failure_words, is_readable, may_report_absence
 
 from ...grades import CHECK_INTERRUPTED
 from ...guarded_checker import GuardedChecker
@@ -118,8 +119,12 @@ def _unrecognized_reads(history: History, exchanges: Sequence[Exchange]) -> list
             words.discard("false")  # as in {"value": null, "found": false}
         return bool(words) and is_readable(text)
 
+    def may_be_result(read: Exchange) -> bool:
+        may_show_loss = may_report_absence(read.text) and index.follows_write(read)
+        return may_show_loss or index.is_written(read.text, read) or not is_error_message(read.text)
+
     index = HistoryIndex(history)
-    return [read for read in reads if not is_error_message(read.text) or index.is_written(read.text, read)]
+    return [*filter(may_be_result, reads)]
 
 
 def _events(history: History, reinterpreted: Sequence[Exchange], clients: int) -> Iterator[Event]:
