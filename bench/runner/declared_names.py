@@ -3,6 +3,9 @@
 For example, if the fault model allows kills in the group `servers` and the deployment has `server`, nothing is killed.
 """
 
+import linecache
+import re
+import sys
 from collections.abc import Collection, Iterable
 from typing import Final
 lazy from difflib import get_close_matches
@@ -29,8 +32,9 @@ def require_known_names(system: System, test: Test, deployment: Deployment) -> N
     """Raise UsageError for the first name that matches nothing."""
     model = system.fault_model
     groups = {*deployment.groups.values()}
-    if not groups.issuperset(model.groups):  # A group may be empty in a small cluster.
-        groups.update(deployment_of(system, system.servers, test.bug, test.options).groups.values())
+    if not groups.issuperset(model.groups):  # A group may be empty in a small cluster, or with a low knob.
+        high_knobs = {name: str(knob.high) for name, knob in system.knobs.items()}
+        groups.update(deployment_of(system, system.servers, test.bug, high_knobs.items()).groups.values())
     _require(f"{system.name}: FaultModel.groups", "group", model.groups, sorted(groups))
     _require(f"{system.name}: FaultModel.swarm", "fault type or pattern", model.swarm, (*FAMILIES, *PATTERNS))
     _require(f"{system.name}: FaultModel.shapes", "partition shape", model.shapes, SHAPES)
@@ -71,11 +75,19 @@ def _require(where: str, noun: str, names: Iterable[str], known: Collection[str]
 
 def _require_spelling(adapter: Adapter) -> None:
     """An adapter that defines `diferences`, and not `differences`, would never compare its replicas."""
-    members = {name for base in type(adapter).__mro__ if base not in Adapter.__mro__ for name in vars(base)}
+    classes = [base for base in type(adapter).__mro__ if base not in Adapter.__mro__]
+    members = {name for base in classes for name in vars(base)}
     own_names = [name for name in sorted(members) if not name.startswith("_")]
     for hook in OPTIONAL_TESTS:
-        if hook not in members and (close := get_close_matches(hook, own_names, 1, MIN_SIMILARITY)):
-            raise UsageError(
-                f"{type(adapter).__name__}.{close[0]} is never used by Splitbrain: did you mean {hook}? "
-                "Otherwise start its name with an underscore"
-            )
+        for name in () if hook in members else get_close_matches(hook, own_names, cutoff=MIN_SIMILARITY):
+            if not any(_is_used_in(base.__module__, name) for base in classes):
+                raise UsageError(
+                    f"{type(adapter).__name__}.{name} is never used by Splitbrain: did you mean {hook}? "
+                    "Otherwise start its name with an underscore"
+                )
+
+
+def _is_used_in(module: str, attribute: str) -> bool:
+    """Whether the module's source refers to the attribute. After `self.check(site)`, `check` is a helper."""
+    lines = linecache.getlines(getattr(sys.modules.get(module), "__file__", None) or "")
+    return any(re.search(rf"(?<!splitbrain)\.{re.escape(attribute)}\b", line) for line in lines)

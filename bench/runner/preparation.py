@@ -179,10 +179,9 @@ def _resolved(test: Test) -> tuple[System, Workload, RuntimeKind]:
 
 
 def _require_declared_operations(schedule: Iterable[Fault], model: FaultModel) -> None:
-    declared = model.admin
     for fault in schedule:
-        if declared and fault.family in OPERATIONS and fault.type not in ("", *declared):
-            raise UsageError(f"fault {fault.unit}: no operation {fault.type!r}: choose from {', '.join(declared)}")
+        if model.admin and fault.family in OPERATIONS and fault.type not in ("", *model.admin):
+            raise UsageError(f"fault {fault.unit}: no operation {fault.type!r}: choose from {', '.join(model.admin)}")
 
 
 def _families_of(faults: Iterable[Fault]) -> Collection[str]:
