@@ -20,7 +20,13 @@ from splitbrain.checkers.models.values import on_key
 from splitbrain.errors import UsageError
 from splitbrain.histories.operation import Operation
 from splitbrain.reports.model.pass_rule import UNTESTED_FAULTS
-from splitbrain.reports.model.run_counts import ADMIN_PREFIX, CLEAN_SHUTDOWN, SERVED_AFTER_FAULTS, RunCounts
+from splitbrain.reports.model.run_counts import (
+    ADMIN_PREFIX,
+    CLEAN_SHUTDOWN,
+    INVARIANT_PREFIX,
+    SERVED_AFTER_FAULTS,
+    RunCounts,
+)
 
 from ..checking.command_result import Runs, result_of
 from ..checking.runs.writes import was_served
@@ -77,15 +83,19 @@ def unanswered_request(shrunk: Sequence[RunResult]) -> str:
 
 
 def unmet_stored_need(needs: Collection[str], recorded: RunCounts, runs: Sequence[RunCounts]) -> str:
-    """Describe an operation among a failure's `RunCounts.needs` that these `runs` lack, or return "".
+    """Describe an item of a failure's `RunCounts.needs` that these `runs` lack, or return "".
 
     Only the recorded run must shut down cleanly, because the other faults of a variation may rightly prevent that.
     """
     if CLEAN_SHUTDOWN in needs and recorded.unclean_shutdowns:
         return "a server's shutdown now hangs or ends with an error"
-    operations = {need for need in needs if not (need == CLEAN_SHUTDOWN or need.startswith(SERVED_AFTER_FAULTS))}
-    missing = operations.difference(*(each.episodes for each in runs))
-    return f"admin {min(missing).removeprefix(ADMIN_PREFIX)} never succeeds" if missing else ""
+    reached = {name for each in runs for name in (*each.episodes, *each.reached)}
+    for need in sorted({*needs} - reached - {CLEAN_SHUTDOWN}):
+        if need.startswith(INVARIANT_PREFIX):
+            return f"{need} is never evaluated"
+        if not need.startswith(SERVED_AFTER_FAULTS):
+            return f"admin {need.removeprefix(ADMIN_PREFIX)} never succeeds"
+    return ""
 
 
 def unmet_service(served_then: int, with_recorded_faults: Sequence[RunCounts], runs: Sequence[RunCounts]) -> str:

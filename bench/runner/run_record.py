@@ -19,7 +19,7 @@ from splitbrain.reports.metrics.suspension import stall_before_crash
 from splitbrain.reports.model.failure import IGNORED_PREFIX
 from splitbrain.reports.model.origin import LIVENESS
 from splitbrain.reports.model.pass_rule import TOLERATED
-from splitbrain.reports.model.reason_codes import CHECKER_ERROR, FAILED_AFTER_START, InconclusiveReason
+from splitbrain.reports.model.reason_codes import CHECKER_ERROR, FAILED_AFTER_START, LOST_HOST, InconclusiveReason
 from splitbrain.reports.model.record import NO_PROMISE, Crash, Doubt, Finding, Grade, RunRecord
 from splitbrain.reports.model.server_record import ServerRecord
 from splitbrain.systems.system import System
@@ -64,6 +64,8 @@ def record_of(
     reach = Reach.of(metrics)
     untested = [*filter(None, [bypass_reason(metrics), *inconclusive_reasons(metrics), reach.reason])]
     reasons = [*problems, *history_reasons(run.history, checked.verdicts), *untested]
+    if reasons and summary.lost and _runs_on_other_hosts(test, metrics.system):  # Only a recovered run is tolerated.
+        reasons.append(InconclusiveReason(f"recovery was not checked, because {summary.lost[0]}", LOST_HOST))
     decision = decide(observed, reasons, "" if run.is_overloaded else interrupted)
     grade = decision.grade
     has_failed = grade in ("invalid", "crashed")
@@ -115,6 +117,7 @@ def record_of(
             ignored_errors=sum(each.count for each in run.runtime.ignored_errors),
             reached=reach.reached,
             missed=reach.missed if grade == "valid" else (),
+            broken_invariant=_broken_invariant(findings, run),
         ),
         objection=(objection.grade, objection.sentence) if objection else None,
         assertions=run.runtime.assertions,
@@ -290,6 +293,11 @@ def _notes(metrics: RunMetrics, live_checker: LiveChecker | None) -> tuple[str, 
         metrics.finished.runtime.remark,
     )
     return tuple(filter(None, notes))
+
+
+def _broken_invariant(findings: Sequence[Finding], run: FinishedRun) -> str:
+    broken = (finding.monitor for finding in findings if not finding.is_ignored)
+    return next((name for name in broken if name in (run.runtime.evaluated_invariants or ())), "")
 
 
 def _unbroken_invariants(metrics: RunMetrics) -> tuple[str, ...]:

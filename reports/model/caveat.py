@@ -24,7 +24,7 @@ class Caveat(Struct, frozen=True, omit_defaults=True):
     fault: str = ""
     """The untested fault, by its name in `RunCounts.episodes`, if the caveat is about one."""
     subject: str = ""
-    """The name under which `RunCounts.reached` lists the missed thing, such as `invariant one-vote`."""
+    """The name under which `RunCounts.reached` lists the missed thing, such as `the invariant one-vote`."""
     chances: int = 0
     """How often the subject could have been reached."""
 

@@ -2,7 +2,7 @@
 
 from typing import Final, NamedTuple, Protocol
 
-from .reason_codes import UNREACHED, UNSERVED_REQUEST
+from .reason_codes import UNREACHED
 lazy from .record import Doubt
 
 UNTESTED_FAULTS: Final = ("no-fault-effect", "no-fault-tested", "no-partition-tested", "no-operation-under-faults")
@@ -12,7 +12,7 @@ TOLERATED: Final = (
     # The clients achieved too little, or the faults missed something.
     *("no-success", "operation-never-succeeded", "few-successes", "few-successes-under-faults", "no-write"),
     *("no-write-before-recovery", "majority-unavailable", "no-thread-suspended", "nothing-to-check", "checker-limit"),
-    *(UNREACHED, UNSERVED_REQUEST),
+    UNREACHED,
     # If the system did not recover, the run has an unconfirmed failure too, unless a declaration permits that.
     *("stopped-serving", "partly-stopped-serving", "unread-keys"),
 )

@@ -22,6 +22,7 @@ FAILED_UNDO: Final = "failed-undo"
 FAILED_AFTER_START: Final = "failed-after-start"
 UNREPRODUCED_WALK: Final = "unreproduced-walk"
 CHECKER_ERROR: Final = "checker-error"
+LOST_HOST: Final = "lost-host"
 UNREACHED: Final = "unreached"
 UNSERVED_REQUEST: Final = "unserved-request"
 

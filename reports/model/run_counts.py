@@ -12,6 +12,7 @@ from .caveat import Caveat
 
 MAX_NAMED_TYPES: Final = 2  # `summary` only counts the fault types if there are more.
 ADMIN_PREFIX: Final = "admin."  # `episodes` counts an administrative operation under a name such as `admin.compact`.
+INVARIANT_PREFIX: Final = "the invariant "  # `reached` and `needs` list an invariant as `the invariant one-vote`.
 CLEAN_SHUTDOWN: Final = "clean-shutdown"  # The need of a crash during a shutdown, so that a hang is no fix.
 SERVED_AFTER_FAULTS: Final = "served-after-faults="  # The need for `served_after_faults`, followed by that number.
 MIN_STORED_SERVICE: Final = 3  # A smaller number is not stored, because every stored test needs one success.
@@ -56,9 +57,11 @@ class RunCounts(msgspec.Struct, frozen=True, kw_only=True):
     ignored_errors: int = 0
     """Uncaught errors of servers that do not count as a crash."""
     reached: tuple[str, ...] = ()
-    """The declared things that a run has reached, such as `invariant one-vote`."""
+    """The declared things that a run has reached, such as `the invariant one-vote`."""
     missed: tuple[Caveat, ...] = ()
     """A caveat for each declared thing that a valid run has missed, and no run has reached."""
+    broken_invariant: str = ""
+    """The first invariant that failed the run. A sum of runs has none."""
 
     def __add__(self, other: RunCounts) -> RunCounts:
         reached = {*self.reached, *other.reached}
@@ -109,6 +112,8 @@ class RunCounts(msgspec.Struct, frozen=True, kw_only=True):
     def needs(self) -> tuple[str, ...]:
         """The progress of a failed run, which a fix must match. A hang is no fix for a crash during a shutdown."""
         needs = [name for name in self.episodes if name.startswith(ADMIN_PREFIX)]
+        if self.broken_invariant:
+            needs.append(INVARIANT_PREFIX + self.broken_invariant)
         if self.shutdown_crashes:
             needs.append(CLEAN_SHUTDOWN)
         if self.served_after_faults >= MIN_STORED_SERVICE:

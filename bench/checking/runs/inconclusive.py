@@ -132,14 +132,16 @@ def _unreached_point_advice(fault: Fault) -> str:
 
 
 def unserved_request(run: RunMetrics) -> str:
-    """A test without faults has a timed request that was not served. The other explicit requests are retried."""
+    """A test without faults has an explicit request that was not served. A request without a time may be retried."""
     test = run.test
     if not is_reduced(test) or test.trace or run.finished.faults:
         return ""
     timeouts = run.finished.summary.timeouts
-    for op in run.operations:
+    timed = [op for op in run.operations if op.invoked < run.faults_end]
+    last_attempts = {(op.f, op.key, op.input): op for op in run.operations if op.invoked >= run.faults_end}
+    for op in (*timed, *last_attempts.values()):
         was_abandoned = timeouts.get(op.index, test.timeout) < test.timeout  # The request has a short `timeout`.
-        if op.invoked < run.faults_end and not (was_served(op) or was_abandoned):
+        if not (was_served(op) or was_abandoned):
             return f"a {op.f}{on_key(op.key)} was not served, even without faults: {op.error or 'no response'}"
     return ""
 

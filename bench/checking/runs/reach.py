@@ -21,7 +21,7 @@ from splitbrain.reports.formatting.text import pluralize
 from splitbrain.reports.model.assertions import GOALS
 from splitbrain.reports.model.caveat import ADMIN_NEVER_SUCCEEDED, NEVER_MET, NEVER_SUCCEEDED, Caveat
 from splitbrain.reports.model.reason_codes import UNREACHED, InconclusiveReason
-from splitbrain.reports.model.run_counts import ADMIN_PREFIX
+from splitbrain.reports.model.run_counts import ADMIN_PREFIX, INVARIANT_PREFIX
 
 from .bypassed_faults import bypass_caveats
 from .caveats import failover, final_reads, leader_targets, selectors
@@ -82,7 +82,7 @@ def _invariants(run: RunMetrics) -> Iterator[str | Caveat]:
     if evaluated is None:
         return
     for monitor in run.system.monitors:
-        subject = f"the invariant {monitor.name}"
+        subject = INVARIANT_PREFIX + monitor.name
         if monitor.name in evaluated:
             yield subject
         elif run.test.fail_on == "all" and not run.has_fixed_requests:

@@ -3,7 +3,7 @@
 from dataclasses import replace
 from functools import partial
 
-from splitbrain import SECOND, ClientNode, Deployment, FaultModel, Message, Node, System, Tolerance, Value
+from splitbrain import SECOND, Broken, ClientNode, Deployment, FaultModel, Message, Node, System, Tolerance, Value
 
 
 class Ask(Message, frozen=True):
@@ -79,6 +79,11 @@ class Watch:
         return state
 
 
+class Alarm(Watch):
+    def observe(self, state, event, node, name):
+        return Broken("it is always broken")
+
+
 def deploy(habit, servers, bug):
     return Deployment({"s1": partial(Server, habit)}, {"s1": "server"}, Client, admin=Client)
 
@@ -96,4 +101,6 @@ hangs = declare("hangs")
 misnamed = declare("amnesia", groups={"servers": Tolerance(kill=1, pause=1)})
 never_spared = declare("amnesia", spare=lambda servers, name: False)
 never_evaluated = replace(declare(), monitors=(Watch(Reply),))  # Only clients get a Reply.
+alarmed = replace(declare(), monitors=(Alarm(Ask),))
+unbounded = declare(liveness=None)
 failing_admin = declare(admin={"unsupported": lambda servers, random: 1})

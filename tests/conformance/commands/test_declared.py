@@ -10,12 +10,15 @@ from pathlib import Path
 import pytest
 from made_up_runs import run_campaigns_in_process
 
-from splitbrain import Adapter, Fault, Request, Test, Tolerance, Trigger, UsageError, external, run, verify
+from splitbrain import Adapter, Fault, Knob, Request, Test, Tolerance, Trigger, UsageError, external, run, verify
 from splitbrain.bench.exit_codes import BAD_INPUT, NOT_A_PASS, VALID
 from splitbrain.bench.regression.stored_test import StoredFailure, run_stored
+from splitbrain.bench.runner import run_record
+from splitbrain.bench.runner.incident_log import IncidentLog
 from splitbrain.bench.runner.prepared_run import deploy
 from splitbrain.bench.testing.quota import quota_failure
 from splitbrain.bench.testing.seeds import collecting
+from splitbrain.reports.model.pass_rule import permits_pass
 
 DELAY = Fault(family="messages.delay", at="1ms", lasts="10s", rate=1, delay="2ms")
 """Clients are served during this fault, so a run with it has tested a fault."""
@@ -104,14 +107,25 @@ def test_a_fix_that_refuses_most_requests_is_no_fix(fix, status):
     assert run_stored(fixed, StoredFailure(lambda failure: True)).status == status
 
 
-def test_an_explicit_request_must_be_served_without_faults():
+@pytest.mark.slow
+@pytest.mark.parametrize(("fix", "status"), [("correct", "passed"), ("never_evaluated", "inconclusive")])
+def test_a_fix_after_which_the_invariant_is_never_evaluated_is_no_fix(fix, status):
+    options = {"faults": [DELAY], "operations": 30, "seed": 0}
+    needs = run("declared:alarmed", **options).record.tested.needs
+    fixed = Test(f"declared:{fix}", **options)
+    assert run_stored(fixed, StoredFailure(lambda failure: True, needs=needs)).status == status
+
+
+@pytest.mark.parametrize(("system", "at"), [("correct", "1s"), ("unbounded", "1s"), ("unbounded", None)])
+def test_an_explicit_request_must_be_served_without_faults(system, at):
     requests = [
         Request("write", "x", 1, at="1ms"),
         Request("read", "x", at="50ms"),
-        Request("read", "ignored", at="1s"),
+        Request("read", "ignored", at=at),
     ]
-    test = Test("declared:correct", faults="none", requests=requests, time="2s")
-    assert run(test).record.reason_code == "unserved-request"
+    test = Test(f"declared:{system}", faults="none", requests=requests, time="2s")
+    record = run(test).record
+    assert (record.reason_code, permits_pass(record)) == ("unserved-request", False)
     with collecting([]), pytest.raises(AssertionError, match=r"^INCONCLUSIVE"):
         verify(test)
 
@@ -123,6 +137,28 @@ def test_an_explicit_request_that_a_fault_blocks_must_be_served_after_it():
     assert verify("declared:correct", **options).history.operations[-1].outcome != "ok"
     with pytest.raises(AssertionError, match=r"^INVALID"):
         verify("declared:hangs", **options)
+
+
+@pytest.mark.slow
+def test_only_a_regression_test_may_serve_a_request_later():
+    requests = [Request("write", "x", 1, at="1ms"), Request("read", "x", at="50ms")]  # The read is refused at first.
+    test = Test("declared:refuses", faults="none", requests=requests, time="1s", seed=0)
+    assert run_stored(test).status == "failed"
+    assessment = run_stored(test, StoredFailure(lambda failure: True))
+    assert assessment.result.record.reason_code == "unserved-request"
+    assert assessment.status != "failed"
+
+
+def test_an_inconclusive_run_that_has_lost_a_host_is_not_tolerated(monkeypatch):
+    def lose_host(log, now):
+        log.host_lost("s1", "connection closed", now)
+
+    options = {"faults": [DELAY], "seed": 0}
+    assert permits_pass(run("declared:refuses", **options).record)
+    monkeypatch.setattr(IncidentLog, "healed", lose_host)
+    monkeypatch.setattr(run_record, "_runs_on_other_hosts", lambda test, system: True)
+    record = run("declared:refuses", **options).record
+    assert (record.reason_code, permits_pass(record)) == ("lost-host", False)
 
 
 def test_a_misnamed_group_is_refused(cli):
@@ -149,13 +185,14 @@ def test_a_name_that_matches_nothing_is_refused(of_model, of_deployment, of_syst
         deploy(system, Test("declared:correct"))
 
 
-def test_a_group_may_be_empty_in_a_small_cluster(declared):
-    def with_backups(servers, bug):
-        groups = {f"s{number}": "backup" if number else "server" for number in range(servers)}
+@pytest.mark.parametrize(("servers", "knobs"), [(3, {}), (1, {"spares": Knob(0, 0, 2)})])
+def test_a_group_may_be_empty_in_a_small_cluster(servers, knobs, declared):
+    def with_backups(servers, bug, spares=0):
+        groups = {f"s{number}": "backup" if number else "server" for number in range(servers + spares)}
         return replace(declared.deploy("", 1, None), servers=dict.fromkeys(groups, declared.Server), groups=groups)
 
     model = replace(declared.correct.fault_model, groups={"server": Tolerance(), "backup": Tolerance(kill=1)})
-    system = replace(declared.correct, fault_model=model, deploy=with_backups, servers=3)
+    system = replace(declared.correct, fault_model=model, deploy=with_backups, servers=servers, knobs=knobs)
     assert deploy(system, Test("declared:correct", servers=1)).groups == {"s0": "server"}
 
 
@@ -172,8 +209,27 @@ def test_a_name_in_a_schedule_that_matches_nothing_is_refused(fields, message):
         run("declared:correct", faults=[Fault(**{"at": "1s", "lasts": "1s", **fields})])
 
 
+class WithHelpers(Adapter):
+    admins = ("alice",)
+
+    def check(self, site):
+        return site.name in self.admins
+
+    def ready(self, site):
+        return self.check(site)
+
+
+def test_a_member_that_the_adapter_uses_is_no_misspelling():
+    assert deploy(external("helpers", "", WithHelpers(), workloads=["register"]), Test("declared:correct")).servers
+
+
 @pytest.mark.parametrize("name", ["diferences", "cheks", "admins", "fail_on_logs"])
 def test_a_misspelled_member_of_an_adapter_is_refused(name):
-    system = external("misspelled", "", type("Misspelled", (Adapter,), {name: None})(), workloads=["register"])
+    system = external(
+        "misspelled",
+        "",
+        type("Misspelled", (Adapter,), {name: None, "__module__": "declared"})(),
+        workloads=["register"],
+    )
     with pytest.raises(UsageError, match=f"Misspelled.{name} is never used"):
         deploy(system, Test("declared:correct"))
