@@ -18,6 +18,7 @@ from splitbrain.checkers.models.values import on_key
 from splitbrain.checkers.stats import MIN_INVOCATIONS
 from splitbrain.histories.history import History
 from splitbrain.nemesis.effects import none_had_effect
+from splitbrain.nemesis.family import OPERATIONS
 from splitbrain.nemesis.fault import Effect, Fault, Trigger
 from splitbrain.reports.formatting.text import duration, pluralize
 from splitbrain.reports.metrics.fault_phase import SLICE_COUNT, count_by_slice, without_slow_starts
@@ -80,7 +81,8 @@ def ineffective_faults_reason(
         planned = "1 fault was planned, but it" if len(plan) == 1 else f"{len(plan)} faults were planned, but none"
         # `downgraded` says how a fault was weakened to stay within the fault model.
         reason = next((f": {effect.downgraded}" for effect in effects if effect.downgraded), "")
-        reason = reason or next(map(_unreached_point_advice, filter(_waits_for_point, plan)), "")
+        refusals = (f": {effect.detail}" for effect in effects if effect.family in OPERATIONS and effect.detail)
+        reason = reason or next(refusals, "") or next(map(_unreached_point_advice, filter(_waits_for_point, plan)), "")
         sentence = f"{planned} had {'no' if len(plan) == 1 else 'an'} effect{reason}"
         return InconclusiveReason(sentence, "no-fault-effect", "inert")
 

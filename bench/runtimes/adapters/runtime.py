@@ -388,7 +388,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             file_operations=self._injector.points.operations,
             servers=self._recorder.record(logs, self._end_time or self.now, self._round_trips.early),
         )
-        record = self._backend.extend_record(record)
+        record = self._log_watcher.added_to(self._backend.extend_record(record))
         record = self._assertions.added_to(record, self._end_time or self.now, self._clock.origin)
         return self._backend.mask.record(record)
 

@@ -10,7 +10,22 @@ from pathlib import Path
 import pytest
 from made_up_runs import run_campaigns_in_process
 
-from splitbrain import Adapter, Fault, Knob, Request, Test, Tolerance, Trigger, UsageError, external, run, verify
+from splitbrain import (
+    Adapter,
+    Fault,
+    Group,
+    Knob,
+    Redis,
+    Request,
+    Test,
+    Tolerance,
+    Trigger,
+    UsageError,
+    external,
+    run,
+    store,
+    verify,
+)
 from splitbrain.bench.exit_codes import BAD_INPUT, NOT_A_PASS, VALID
 from splitbrain.bench.regression.stored_test import StoredFailure, run_stored
 from splitbrain.bench.runner import run_record
@@ -233,3 +248,22 @@ def test_a_misspelled_member_of_an_adapter_is_refused(name):
     )
     with pytest.raises(UsageError, match=f"Misspelled.{name} is never used"):
         deploy(system, Test("declared:correct"))
+
+
+@pytest.mark.parametrize(
+    ("declared", "message"),
+    [
+        ({"defaults": {"operatons": 5}}, "did you mean operations"),
+        ({"workloads": ["stale_read"]}, "did you mean stale_reads"),
+    ],
+)
+def test_a_misspelled_setting_of_a_store_is_refused(declared, message, monkeypatch):
+    system = store("true", port=8080, client=Redis(), **declared)
+    monkeypatch.setattr(sys.modules[__name__], "misspelled", system, raising=False)
+    with pytest.raises(UsageError, match=message):
+        run(Test(f"{__name__}:misspelled"))
+
+
+def test_groups_count_against_the_limit_of_servers():
+    with pytest.raises(UsageError, match="number of servers"):
+        store({"a": "true", "b": "true"}, groups={"a": Group(10**9), "b": Group(1)}, port=8080, client=Redis())

@@ -71,6 +71,8 @@ def test_an_error_that_may_report_a_missing_key_hides_no_loss(client: Any, text:
         return verdict_of([execute(connection, index, *each) for index, each in enumerate(operations)])
 
     assert (verdict_with(("write", "x", 7), ("read", "x")) != "valid") == may_be_lost
+    if client is not LINES:  # With a successful status, the response for an unwritten key counts in any wording.
+        assert verdict_with(("read", "x"), ("write", "x", 7), ("read", "x")) != "valid"
     if not text.startswith("{"):  # With `value="{value}"`, only words can be a message.
         assert verdict_with(("read", "x"), ("write", "x", 7)) == "valid"
 

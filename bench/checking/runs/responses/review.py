@@ -39,6 +39,7 @@ from ..finished_run import AmbiguousResponse, FinishedRun
 from ..live_check import violations_so_far
 from .ambiguities import describe_extra_text, describe_guess, describe_open_outcome, describe_unrecognized_reads
 from .confirmation import HistoryIndex, unconfirmed_guesses
+from .forms import form_of
 
 _EMPTY_FIELD: Final = re.compile(r'":\s*(null|"")')
 
@@ -119,11 +120,16 @@ def _unrecognized_reads(history: History, exchanges: Sequence[Exchange]) -> list
             words.discard("false")  # as in {"value": null, "found": false}
         return bool(words) and is_readable(text)
 
+    index = HistoryIndex(history)
+    # However it is worded, the response for unwritten keys means a missing key, unless the store has another for that.
+    has_misses = any(exchange.meaning == "missing" for exchange in exchanges)
+    of_unwritten_keys = {form_of(read)[0] for read in reads if not has_misses and not index.follows_write(read)}
+
     def may_be_result(read: Exchange) -> bool:
-        may_show_loss = may_report_absence(read.text) and index.follows_write(read)
+        may_be_miss = may_report_absence(read.text) or form_of(read)[0] in of_unwritten_keys
+        may_show_loss = may_be_miss and index.follows_write(read)
         return may_show_loss or index.is_written(read.text, read) or not is_error_message(read.text)
 
-    index = HistoryIndex(history)
     return [*filter(may_be_result, reads)]
 
 

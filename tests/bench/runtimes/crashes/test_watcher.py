@@ -12,6 +12,7 @@ from splitbrain.bench.runtimes.adapters.watched_logs import _patterns_of
 from splitbrain.bench.runtimes.crashes.connection_loss import ConnectionLoss
 from splitbrain.bench.runtimes.crashes.ignored_errors import MAX_REPORTS
 from splitbrain.bench.runtimes.crashes.watcher import SETTLE_NS, LogWatcher
+from splitbrain.bench.runtimes.runtime import RuntimeRecord
 from splitbrain.nemesis.fault import Effect
 from splitbrain.systems.framework import Framework
 from splitbrain.systems.log_patterns import log_patterns, patterns_in_options
@@ -170,9 +171,8 @@ def test_a_log_file_is_followed_through_rotation_and_truncation(server):
         ("second", ""),
         ("KeyError: …", ""),
     ]
-    assert [warning for warning in server.watcher.warnings() if ".log" in warning] == [
-        "fail_on_log: no server has created typo.log, so its patterns were not checked"
-    ]
+    record = server.watcher.added_to(RuntimeRecord(effects=()))
+    assert [(caveat.subject, caveat.chances) for caveat in record.caveats] == [("the log typo.log", 1)]
 
 
 def test_a_labs_framework_is_not_blamed(server):
