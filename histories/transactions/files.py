@@ -95,7 +95,7 @@ def _read(name: str, data: bytes, options: Options, spellings: Spellings | None)
     if not options and (history := _read_natively(name, data)):
         return history
     try:
-        if rewritten := with_steps(data):
+        if rewritten := with_steps(data, options.get(("fields", "output"))):
             return general_reader.read(name, rewritten, None, _without_step_field(options, data, rewritten))
         if renamed := with_steps_as_value(data):
             return _read(name, renamed, _without_step_field(options, data, renamed), spellings)
@@ -109,12 +109,13 @@ def _read(name: str, data: bytes, options: Options, spellings: Spellings | None)
 
 def _without_step_field(options: Options, data: bytes, rewritten: bytes) -> Options:
     """Drop an option such as `--fields value=ops`, once the steps of that field have been moved to the usual ones."""
-    field = options.get(("fields", "value"))
-    if field is None:
-        return options
-    list_field = re.compile(rb'[":]%s"?[\s:]*\[' % re.escape(field.encode()))
-    is_moved = list_field.search(data, 0, HEAD_BYTES) and not list_field.search(rewritten, 0, HEAD_BYTES)
-    return {key: value for key, value in options.items() if key != ("fields", "value")} if is_moved else options
+
+    def is_moved(field: str) -> bool:
+        list_field = re.compile(rb'[":]%s"?[\s:]*\[' % re.escape(field.encode()))
+        return bool(list_field.search(data, 0, HEAD_BYTES)) and not list_field.search(rewritten, 0, HEAD_BYTES)
+
+    step_options = [("fields", meaning) for meaning in ("value", "input", "output")]
+    return {key: value for key, value in options.items() if key not in step_options or not is_moved(value)}
 
 
 def _read_natively(name: str, data: bytes) -> History | None:

@@ -5,7 +5,8 @@
 {"session": 1, "start": 10, "end": 20, "reads": {"b": null}, "writes": {"a": 1}}
 
 In each of these three forms, the reads and writes (*steps*) are replaced by the fields `"f": "txn"`, `output` (the
-steps as lists, as in the second form) and `input` (the same, without the results of reads).
+steps as lists, as in the second form) and `input` (the same, without the results of reads). If a second field such as
+`results` repeats the steps, it becomes the `output`.
 """
 
 import re
@@ -37,8 +38,11 @@ BEGINNING_BYTES: Final = 1 << 16
 _Record = dict[str, Any]
 
 
-def with_steps(data: bytes) -> bytes | None:
-    """Rewrite JSON transactions as JSON Lines for the general reader. Return None if no rewriting applies."""
+def with_steps(data: bytes, output_field: str | None = None) -> bytes | None:
+    """Rewrite JSON transactions as JSON Lines for the general reader. Return None if no rewriting applies.
+
+    `output_field` is the field that the user has named for the responses.
+    """
     if not _may_hold_steps(data) or _begins_with_usual_records(data):
         return None
     are_events = re.search(rb'"type"\s*:\s*"(?:invoke|ok)"', data[:1000])
@@ -55,6 +59,8 @@ def with_steps(data: bytes) -> bytes | None:
 
     step_fields = {name for record in records for name, value in record.items() if _holds_steps(record, name, value)}
     are_read_write_sets = all(stem(name) in SETS for name in step_fields)
+    result_field = None if are_read_write_sets else _result_field(records, step_fields, output_field)
+    step_fields.discard(result_field)
     if not step_fields or (len(step_fields) > 1 and not are_read_write_sets):
         return None  # There are no steps, or the lists hold the operations of a client.
     if are_read_write_sets:  # Include the set fields that are always empty.
@@ -67,8 +73,19 @@ def with_steps(data: bytes) -> bytes | None:
         if steps is None:
             return None
         other_fields = {name: value for name, value in record.items() if name not in step_fields}
-        lines.append(msgspec.json.encode(_transaction(other_fields, steps)) if record else b"")
+        results = other_fields.pop(result_field, None) if result_field else steps
+        transaction = _transaction(other_fields, steps, _steps(results) or results)
+        lines.append(msgspec.json.encode(transaction) if record else b"")
     return b"\n".join([*lines, last_line] if is_truncated else lines)  # The general reader reports that line.
+
+
+def _result_field(records: Sequence[_Record], step_fields: set[str], output_field: str | None) -> str | None:
+    """Return the field that has the responses as steps, if another field has the requests."""
+    names = {name for record in records for name in record}
+    for name in [output_field] if output_field else fields_suggesting("output", sorted(names)):
+        if step_fields - {name} and any(_steps(record.get(name)) for record in records):
+            return name
+    return None
 
 
 def with_steps_as_value(data: bytes) -> bytes | None:
@@ -125,18 +142,18 @@ def _lines(data: bytes) -> Iterator[_Record]:
         yield record
 
 
-def _transaction(rest: _Record, steps: Sequence[Sequence[Any]]) -> _Record:
+def _transaction(rest: _Record, steps: Sequence[Sequence[Any]], results: Any) -> _Record:
     """The record with its steps in the fields that the general loader knows."""
     if rest.get("type") in EVENTS:
         process = {} if fields_suggesting("client", rest) else {"process": 0}
-        return {"f": "txn", **process, **rest, "value": steps or None}
+        return {"f": "txn", **process, **rest, "value": results or steps or None}
     if not steps and not fields_suggesting("call", rest) and not fields_suggesting("client", rest):
         return rest  # a header, or a note
     if type(rest.get("committed")) is bool and "success" not in rest:
         rest["success"] = rest.pop("committed")
     # The input omits the results of reads. `more` is the value, and perhaps its version.
     request = [[f, key, None, *more[1:]] if STEPS[f] in QUERIES else [f, key, *more] for f, key, *more in steps]
-    return {"f": "txn", **rest, "input": request, "output": steps}
+    return {"f": "txn", **rest, "input": request, "output": results}
 
 
 def _holds_steps(record: _Record, name: str, value: Any) -> bool:

@@ -1,4 +1,4 @@
-"""Finds the responses that a bundled model ignores, although they say more than that an update succeeded.
+"""Finds the responses that a bundled model or checker ignores, although they say more than that an update succeeded.
 
 For example, a file records `SET x 2 → 7`. The register model ignores the response of a write. If that 7 is the previous
 value, a wrong one would go unnoticed, so its meaning is an ambiguity. If the file has nothing but writes, no response
@@ -13,6 +13,7 @@ from typing import Final
 
 from splitbrain.checkers.checker import model_in
 from splitbrain.checkers.models.operation_names import functions, listed_inputs, listed_outputs
+from splitbrain.checkers.transactions import EVERY as LEVELS
 from splitbrain.histories.column_functions import (
     GREATER,
     LESS,
@@ -23,6 +24,7 @@ from splitbrain.histories.column_functions import (
     rows_with,
     take_rows,
 )
+from splitbrain.histories.columns import Columns
 from splitbrain.histories.field_mapping import (
     ALL,
     COUNT,
@@ -32,6 +34,7 @@ from splitbrain.histories.field_mapping import (
     UnsupportedChoice,
     option_token,
 )
+from splitbrain.histories.formats.rows.lazy_values import LazyValues
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Value
 from splitbrain.support.advice import advice_with
@@ -42,12 +45,22 @@ from .checker_choice import CheckerChoice
 
 NOTHING_CHECKED: Final = "no response could have shown a violation"
 
+_TRANSACTIONS: Final = ("write", "txn")
 _IGNORED: Final = {
-    **dict.fromkeys(("register", "cas-register", "rmw-register", "kv"), ("write", "put", "delete")),
-    **dict.fromkeys(("queue", "unordered-queue", "stack", "priority-queue"), ("enqueue", "push")),
-    "set": ("add",),
+    **dict.fromkeys(("register", "cas-register", "cas-register0", "rmw-register", "kv"), ("write", "put", "delete")),
+    **dict.fromkeys(("queue", "unordered-queue", "total-queue", "stack", "priority-queue"), ("enqueue", "push")),
+    **dict.fromkeys(("set", "set-full", "converged-set"), ("add", "broadcast")),
+    **dict.fromkeys(("mutex", "reentrant-mutex", "semaphore", "lock"), ("acquire", "release")),
+    **dict.fromkeys(("multi-register", *LEVELS), _TRANSACTIONS),
+    "fenced-mutex": ("release",),
+    "versioned": ("put",),
+    "objects": ("delete", "delete-if"),
+    "transactions": ("multi_put",),
+    "bank": ("transfer",),
+    "watch": ("compact",),
+    "kafka": ("assign", "subscribe"),
 }
-"""For each model, the operations whose responses it ignores."""
+"""For each model or checker, the operations whose responses it ignores, except for refusals and lists of steps."""
 _ALWAYS_POSSIBLE: Final = frozenset(
     ("write", "put", "multi_put", "delete", "append", "add", "remove", "inc", "decr", "enqueue", "push")
 )
@@ -65,7 +78,8 @@ _OTHER_RESULTS: Final = UnsupportedChoice(
 def has_informative_updates(history: History, mapping: FieldMapping) -> bool:
     """Return whether `response_ambiguities` may find something in the file, whichever model is chosen."""
     ignored = {kind for kinds in _IGNORED.values() for kind in kinds}
-    return any(_has_responses(history, f) for f, kind in mapping.names.items() if kind in ignored)
+    # Decoding the steps of all transactions would take longer than the check.
+    return any(kind == "txn" or _has_responses(history, f) for f, kind in mapping.names.items() if kind in ignored)
 
 
 def response_ambiguities(
@@ -76,13 +90,18 @@ def response_ambiguities(
     repeats_arguments = _repeats_arguments(mapping)
     if history.source.is_literal or not (grade == "valid" or (grade == "invalid" and repeats_arguments)):
         return
-    for kind in sorted(functions(history).intersection(_ignored_functions(choice))):
+    if "transactions" in vars(history):  # The native reader accepts only lists of steps as responses.
+        return
+    ignored = _ignored_functions(choice)
+    for kind in sorted(functions(history).intersection(ignored)):
         names = [f for f, ours in {**mapping.names, **user_names}.items() if ours == kind] or [kind]
         undeclared = [f for f in names if ALL not in mapping.answers.get(f, ())]
         if grade == "valid":
             answered = () if repeats_arguments else set(mapping.doubted).intersection(user_names)
             undeclared = [f for f in undeclared if f not in answered and not _may_be_exchange(f, mapping)]
-        responses = _unchecked_responses(history, kind, mapping, names) if undeclared else []
+        if not undeclared:
+            continue
+        responses = _unchecked_responses(history, kind, mapping, names, checks_lists=ignored == _TRANSACTIONS)
         if not responses:
             continue
         choices: dict[str, Options] = {}
@@ -111,24 +130,30 @@ def _may_be_exchange(f: str, mapping: FieldMapping) -> bool:
     return any({("f", f): "exchange"} in each.choices.values() for each in mapping.questions)
 
 
-def _unchecked_responses(history: History, kind: str, mapping: FieldMapping, names: Sequence[str]) -> list[Value]:
+def _unchecked_responses(
+    history: History, kind: str, mapping: FieldMapping, names: Sequence[str], *, checks_lists: bool
+) -> list[Value]:
     """Return the distinct responses that are neither echoes, nor acknowledgements, nor tokens with a meaning."""
     columns = history.columns
-    if not _has_responses(history, kind):
-        return []
     updates = rows_with(columns.f, {cell for cell in distinct(columns.f) if columns.values[cell] == kind})
     rows = filter_rows(updates, columns.outcome, {0})
+    if checks_lists:
+        rows = filter_rows(rows, columns.output, _scalar_cells(columns))
     cells = take_rows(columns.output, rows)
+    if not any(cells):
+        return []
     differing = filter_rows(rows, compare_columns(columns.input, columns.output), {LESS, GREATER})
     responses = distinct_values(take_rows(columns.output, differing), columns.values)
     all_responses = distinct_values(cells, columns.values)
-    # A constant says nothing about the state, unless it is a value that was written.
+    # A constant says nothing about the state, unless it is a value that was written, or may be a balance.
     is_constant = len(rows) > 1 and len({*map(repr, all_responses)}) == 1
-    if is_constant and all_responses[0] not in listed_inputs(history, {kind, "write", "put"}):
+    may_be_balance = kind == "transfer" and str not in map(type, all_responses)
+    if is_constant and not may_be_balance and all_responses[0] not in listed_inputs(history, {kind, "write", "put"}):
         return []
     # One 0 or 1 is no code where the other responses are null, or where the input was expected.
     is_exception = cells.count(0) == len(cells) - 1 and (len(cells) > 1 or _repeats_arguments(mapping))
     tokens = {token for f in names for token in mapping.answers.get(f, ())}
+    is_exception &= tokens.isdisjoint("01")  # The null may have replaced the other code.
 
     def is_acknowledgement(response: Value) -> bool:
         if type(response) is int:  # The reader asks about 0 and 1 wherever they may be failures or counts.
@@ -136,6 +161,13 @@ def _unchecked_responses(history: History, kind: str, mapping: FieldMapping, nam
         return response in (True, False, ()) or is_blank(response) or known_meaning(response) == "ok"
 
     return [each for each in responses if not is_acknowledgement(each) and option_token(each) not in tokens]
+
+
+def _scalar_cells(columns: Columns) -> set[int]:
+    """Return the indexes of the values that are no lists, without decoding the steps of transactions."""
+    values = columns.values
+    cells = rows_with(values.step_counts, {0}) if isinstance(values, LazyValues) else range(len(values))
+    return {cell for cell in cells if type(values[cell]) is not tuple}
 
 
 def has_only_writes(history: History, choice: CheckerChoice, mapping: FieldMapping | None) -> bool:
@@ -157,8 +189,13 @@ def accepts_anything(choice: CheckerChoice) -> bool:
 
 
 def _ignored_functions(choice: CheckerChoice) -> tuple[str, ...]:
-    """A set with `remove` or `contains` checks the responses of `add` too."""
+    """Return the operations whose responses the choice ignores."""
     name = _model_name(choice)
+    if choice.model is None and choice.checkers and not name:
+        name = choice.checkers[0].name
+    # The checker `lock` checks fencing tokens, and a set with `remove` or `contains` the responses of `add`.
+    if name == "lock" and int in map(type, listed_outputs(choice.history, "acquire")):
+        name = "fenced-mutex"
     if name == "set" and any(f in ("remove", "delete", "contains") for f, _ in choice.history.counts):
         return ()
     return _IGNORED.get(name, ())

@@ -1,9 +1,10 @@
 """Runs the inference steps in order."""
 
-from ...field_mapping import NO_OPTIONS, TEXT_KEYS, FieldMapping, Options
+from ...field_mapping import ALL, NO_OPTIONS, TEXT_KEYS, FieldMapping, Options, option_token
 from ...history import History
 from ..jepsen.kafka_steps import are_kafka_steps
 from ..mapping.responses import ResponseViews, keys_with_two_types
+from ..vocabulary import READ_OPS
 from .builder import MappingBuilder
 from .queues import ask_about_queues
 lazy from ..mapping.operations import operations_of
@@ -45,6 +46,7 @@ def infer_responses(builder: MappingBuilder, history: History) -> None:
         return
     if are_kafka_steps(history.columns):
         builder.names = {f: builder.options.get(("f", f), f) for f in sorted(history.columns.functions)}
+        _apply_declared_acknowledgements(builder)
         return
     # Conditional writes have already been renamed, so their recorded names must be added.
     has_conditions = bool(builder.fields_for("ifabsent", "ifmatch", "expected"))
@@ -57,6 +59,16 @@ def infer_responses(builder: MappingBuilder, history: History) -> None:
         interpret_responses(builder, history)
     if builder.outcomes or builder.responses:
         ask_about_rejections(builder)
+    _apply_declared_acknowledgements(builder)
+
+
+def _apply_declared_acknowledgements(builder: MappingBuilder) -> None:
+    """`--answers 'transfer:<all>=ok'` says that the responses without another meaning only report success."""
+    for f, kind in builder.names.items():
+        key = f"{option_token(f)}:{ALL}"
+        if kind not in READ_OPS and builder.options.get(("answers", key)) == "ok":
+            builder.used_tokens.add(key)
+            builder.responses.setdefault(f, {})[ALL] = "ok"
 
 
 def _ask_about_key_types(builder: MappingBuilder, history: History) -> None:

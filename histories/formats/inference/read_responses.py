@@ -181,6 +181,13 @@ def _like_written_values(response: _ReadResponse) -> Meanings:
     return ["value"] if re.search(r"\d", response.value) else ["value", response.absent_meaning]
 
 
+def _altered_value(response: _ReadResponse) -> Meanings:
+    """`read → a`, where `"A "` was written, is a value that was altered. So is a text that could not be decoded."""
+    text = response.value.strip().casefold()
+    written = (each.strip().casefold() for each in response.index.written if type(each) is str)
+    return ["value"] if "\N{REPLACEMENT CHARACTER}" in text or text in written else None
+
+
 def _recurring_word(response: _ReadResponse) -> Meanings:
     """`read → vacant` most likely means "not found" if it recurs and all other responses were written."""
     if not response.is_recurring:
@@ -196,5 +203,6 @@ TEXT_RULES: Final = (
     _word_for_failure,
     _spelled_value,
     _like_written_values,
+    _altered_value,
     _recurring_word,
 )

@@ -30,6 +30,7 @@ from ...columns import NEVER, OUTCOMES, Columns
 from ...field_mapping import ALL, COUNT, ECHO, MEANINGS, TEXT_KEYS, FieldMapping
 from ...history import History
 from ...operation import Value, is_lock_operation
+from ...transactions.step_lists import are_steps
 from ...value import ATOMS, to_value
 from ..rows.numbering import combinations, recoded
 from ..vocabulary import COMPARING, CONDITIONAL, COUNTER_OPS, READ_OPS
@@ -248,11 +249,14 @@ class _Rewriter:
     ) -> tuple[dict[int, int], dict[int, tuple[str, int]]]:
         """Return two maps from output cells: to new output cells, and to (new outcome, error cell)."""
         meanings = _by_typed_value(token_meanings)
+        default = token_meanings.get(ALL, "value")
         outputs = {}
         outcomes = {}
         for cell in distinct(self.responses.cells_of(f, self.old.output)):
             response = self.values[cell]
-            meaning = meanings.get((type(response), response), token_meanings.get(ALL, "value"))
+            # `<all>=ok` spares the results that a model checks, where others of the same operation are unchecked.
+            is_result = default == "ok" and self._is_result(f, response)
+            meaning = meanings.get((type(response), response), "value" if is_result else default)
             if meaning in ("fail", "info"):
                 outcomes[cell] = meaning, self._new_cell(None if response is None else str(response))
             elif meaning == "decoded":
@@ -263,6 +267,13 @@ class _Rewriter:
                 # A named meaning such as `absent` becomes null. Any other is a literal, such as `false`.
                 outputs[cell] = 0 if meaning in MEANINGS else self._new_cell(_parse_token(meaning))
         return outputs, outcomes
+
+    def _is_result(self, f: str, response: Value) -> bool:
+        """Whether the response lists a transaction's steps, or says if a condition such as a put's version held."""
+        if type(response) is not bool:
+            return bool(response) and are_steps(response)
+        kind = self.kinds[f]
+        return kind in CONDITIONAL or (kind == "put" and tuple in map(type, self.responses.inputs(f)))
 
     def _new_cell(self, value: Value) -> int:
         self.values.append(value)

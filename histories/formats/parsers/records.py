@@ -25,7 +25,7 @@ from ..field_names import ARGUMENT_LISTS, RANKS, candidate_meanings
 from ..vocabulary import INVOKE, OPERATIONS, normalize_name, operation
 from . import logs, printed
 from .lines import CUT_OFF, UNDECODABLE, Record, Source, describe_json_error, shorten
-from .tables import rows
+from .tables import object_of, rows
 from .times import is_time
 from .variants import without_variants
 from .yaml_lists import NotYamlError, documents, is_yaml, may_be_flow
@@ -96,8 +96,8 @@ def decode_line(line: bytes) -> Record:
 
 def _object_of(pairs: list[tuple[str, Any]]) -> Record | list[list[Any]]:
     """Keep an object as a list of pairs if it repeats a name. Only a record may do that, as some loggers' do."""
-    fields = dict(pairs)
-    return fields if len(fields) == len(pairs) or are_operations([fields]) else [*map(list, pairs)]
+    decoded = object_of(pairs)
+    return dict(pairs) if type(decoded) is list and are_operations([dict(pairs)]) else decoded
 
 
 _document = json.JSONDecoder(object_pairs_hook=_object_of).raw_decode

@@ -7,6 +7,7 @@
 """
 
 import csv
+import json
 import re
 from ast import literal_eval
 from collections.abc import Iterable, Iterator
@@ -259,7 +260,15 @@ def _value_of(cell: str, delimiter: str) -> Any:
         cell = cell.replace(",", ".")  # A decimal comma.
     with suppress(*UNDECODABLE):
         value = msgspec.json.decode(cell.lower() if cell.lower() in ("true", "false") else cell)
+        if "{" in cell:  # msgspec drops repeated names.
+            value = json.loads(cell, object_pairs_hook=object_of)
         return int(value) if isinstance(value, float) and value.is_integer() else value
     with suppress(*UNDECODABLE, TypeError, SyntaxError, MemoryError):
         return literal_eval(cell) if cell[0] in "[({" else cell
     return cell
+
+
+def object_of(pairs: list[tuple[str, Any]]) -> Record | list[list[Any]]:
+    """Keep an object as a list of pairs if it repeats a name."""
+    fields = dict(pairs)
+    return fields if len(fields) == len(pairs) else [*map(list, pairs)]
