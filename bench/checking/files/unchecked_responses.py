@@ -153,7 +153,8 @@ def _unchecked_responses(
     # One 0 or 1 is no code where the other responses are null, or where the input was expected.
     is_exception = cells.count(0) == len(cells) - 1 and (len(cells) > 1 or _repeats_arguments(mapping))
     tokens = {token for f in names for token in mapping.answers.get(f, ())}
-    is_exception &= tokens.isdisjoint("01")  # The null may have replaced the other code.
+    # But the null may have replaced the other code, and a lock has no value to return.
+    is_exception &= tokens.isdisjoint(("0", "1")) and kind not in ("acquire", "release")
 
     def is_acknowledgement(response: Value) -> bool:
         if type(response) is int:  # The reader asks about 0 and 1 wherever they may be failures or counts.

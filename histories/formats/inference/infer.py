@@ -63,12 +63,13 @@ def infer_responses(builder: MappingBuilder, history: History) -> None:
 
 
 def _apply_declared_acknowledgements(builder: MappingBuilder) -> None:
-    """`--answers 'transfer:<all>=ok'` says that the responses without another meaning only report success."""
+    """Apply `transfer:<all>=ok` and `transfer:<all>=input` to the responses that have no other meaning."""
     for f, kind in builder.names.items():
         key = f"{option_token(f)}:{ALL}"
-        if kind not in READ_OPS and builder.options.get(("answers", key)) == "ok":
+        meaning = builder.options.get(("answers", key), "")
+        if kind not in READ_OPS and meaning in ("ok", "input"):
             builder.used_tokens.add(key)
-            builder.responses.setdefault(f, {})[ALL] = "ok"
+            builder.responses.setdefault(f, {})[ALL] = meaning
 
 
 def _ask_about_key_types(builder: MappingBuilder, history: History) -> None:

@@ -56,6 +56,11 @@ def test_a_transfer_may_return_an_acknowledgement_or_its_input(response):
     assert splitbrain.check(with_response(BANK, 0, response))
 
 
+def test_a_completion_may_have_the_amount_that_was_moved():
+    calls = [("read", None, [10, 10]), ("transfer", [0, 1, 3], [0, 1, 4]), ("read", None, [7, 13])]
+    assert splitbrain.check(records(calls), answers="transfer:<all>=input").grade == "invalid"
+
+
 def test_a_constant_may_be_a_balance():
     calls = [("transfer", [0, 1, 3], 7), ("transfer", [0, 1, 3], 7), ("read", None, [4, 16])]
     assert splitbrain.check(records(calls)).grade == "unknown"
