@@ -9,6 +9,7 @@ the meanings of responses that the user has declared or the reader has inferred.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import pairwise
 from typing import Final
 
 from splitbrain.checkers.checker import model_in
@@ -140,7 +141,7 @@ def _unchecked_responses(
     if checks_lists:
         rows = filter_rows(rows, columns.output, _scalar_cells(columns))
     cells = take_rows(columns.output, rows)
-    if not any(cells):
+    if not any(cells) or (kind == "acquire" and _are_fencing_tokens([columns.values[cell] for cell in cells])):
         return []
     differing = filter_rows(rows, compare_columns(columns.input, columns.output), {LESS, GREATER})
     responses = distinct_values(take_rows(columns.output, differing), columns.values)
@@ -162,6 +163,12 @@ def _unchecked_responses(
         return response in (True, False, ()) or is_blank(response) or known_meaning(response) == "ok"
 
     return [each for each in responses if not is_acknowledgement(each) and option_token(each) not in tokens]
+
+
+def _are_fencing_tokens(responses: Sequence[Value]) -> bool:
+    """Return whether several integers increase, which is all that a fenced lock requires of them."""
+    tokens = [response for response in responses if type(response) is int]
+    return len(tokens) == len(responses) > 1 and all(earlier < later for earlier, later in pairwise(tokens))
 
 
 def _scalar_cells(columns: Columns) -> set[int]:

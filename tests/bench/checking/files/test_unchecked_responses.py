@@ -61,6 +61,11 @@ def test_a_completion_may_have_the_amount_that_was_moved():
     assert splitbrain.check(records(calls), answers="transfer:<all>=input").grade == "invalid"
 
 
+@pytest.mark.parametrize(("tokens", "grade"), [((5, 6), "valid"), ((6, 5), "unknown")])
+def test_a_semaphore_accepts_only_increasing_fencing_tokens(tokens, grade):
+    assert splitbrain.check(records(("acquire", None, token) for token in tokens), "semaphore:2").grade == grade
+
+
 def test_a_constant_may_be_a_balance():
     calls = [("transfer", [0, 1, 3], 7), ("transfer", [0, 1, 3], 7), ("read", None, [4, 16])]
     assert splitbrain.check(records(calls)).grade == "unknown"
