@@ -138,6 +138,7 @@ folders = [init.parent for layer in LAYERS for init in sorted((ROOT / layer).rgl
 packages = {
     "splitbrain": "splitbrain",
     "splitbrain.support": "splitbrain/support",
+    "splitbrain.support.masking": "splitbrain/support/masking",
 }
 packages |= {package(path): path.relative_to(ROOT).as_posix() for path in folders}
 

@@ -54,13 +54,14 @@ def system_of(name: str) -> System:
     # Restore non-UTF-8 bytes, which `encodable` escaped.
     folder = re.sub(r"\\u(dc[89a-f][0-9a-f])", lambda found: chr(int(found[1], 16)), folder)
     sources = read_sources(Path(folder), lab.provided_files)
+    nodes, _ = part.layout(part.servers)
+    has_servers = any(kind != "ViewService" for kind, _ in nodes.values())
+    groups = {"server": Tolerance(kill=everyone, pause=everyone)} if has_servers else {}
     return System(
         name=name,
         summary=f"a solution of the lab {lab.name}",
         deploy=lambda servers, bug: _deploy(part, servers, sources, mode),
-        fault_model=FaultModel(
-            {"server": Tolerance(kill=everyone, pause=everyone)}, None, "see the handout", failover=SECOND
-        ),
+        fault_model=FaultModel(groups, None, "see the handout", failover=SECOND),
         workloads=(part.workload,) if part.workload else (),
         servers=part.servers,
     )

@@ -43,7 +43,8 @@ def _paxos_log(servers: int, bug: str | None) -> Deployment:
 
 _BARE: dict[str, System] = {lab: replace(catalogue.system(lab), monitors=()) for lab in LABS}
 globals().update(_BARE)
-view_service = replace(_BARE["primary_backup"], deploy=_view_service)
+_WITHOUT_SERVERS = replace(_BARE["primary_backup"].fault_model, groups={})
+view_service = replace(_BARE["primary_backup"], deploy=_view_service, fault_model=_WITHOUT_SERVERS)
 paxos_log = replace(_BARE["paxos"], deploy=_paxos_log, fault_model=_BARE["raft"].fault_model)
 
 _MASTER = """

@@ -141,7 +141,7 @@ def test_a_failure_is_reported_with_its_logs_before_any_rerun(cli, monkeypatch):
     monkeypatch.setattr(CampaignSession, "_diagnose_postponed", interrupt)
     result = cli("campaign sealed_stores:crashes --name night --seeds 1 -j1 --shrink", expect=1)
     assert "server logs: runs/night/held/0/nodes" in result.stderr
-    assert "panic: cannot renew ***" in (NIGHT / "held/0/nodes/n1.log").read_text()
+    assert re.search(r"panic: cannot renew [*%+^]+\W", (NIGHT / "held/0/nodes/n1.log").read_text())
 
 
 @pytest.mark.slow

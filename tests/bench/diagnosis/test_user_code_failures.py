@@ -70,7 +70,8 @@ def test_a_crash_during_an_invocation_is_reported_at_that_invocation(
 
 @pytest.mark.slow
 def test_a_stall_says_what_ended_a_task_and_where_the_others_wait(tmp_path: Path) -> None:
-    result = run(Test(stalled, seed=1, faults="none", clients=1, operations=3), tmp_path / "run")
+    options = {"ignore_in_log": "KeyError"}  # Otherwise the dead task is the failure.
+    result = run(Test(stalled, seed=1, faults="none", clients=1, operations=3, options=options), tmp_path / "run")
     trace = trace_of(result)
     (ended,) = (event.details[UNCAUGHT] for event in selected(trace, IMPORTANT, node="s1") if event.errors)
     assert re.fullmatch(rf"KeyError .* at {line('the lookup')}, which ends work", ended)

@@ -46,7 +46,7 @@ def test_a_failing_after_start_shows_during_the_faults_and_after_them():
 @needs_tracer
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("name", "expected"), [("never_unsealed", "Refused: not with ***"), ("not_unsealed", "(last error: ")]
+    ("name", "expected"), [("never_unsealed", "Refused: not with **"), ("not_unsealed", "(last error: ")]
 )
 def test_a_start_that_cannot_succeed_shows_its_error_without_secrets(name, expected):
     updates = []

@@ -95,7 +95,7 @@ def test_a_declaration_excuses_a_few_such_runs_and_the_summary_counts_them(cli):
     summary = json.loads(cli(COMMANDS["campaign"], *words, "--json", expect=0).stdout)
     unrecovered = summary["tested"]["unrecovered"]
     assert unrecovered == SEEDS - summary["verdicts"]["valid"] > 0
-    assert re.search(rf"stuck: {unrecovered} runs? did not recover", cli(COMMANDS["series"], *words, expect=2).stdout)
+    assert re.search(rf"stuck: {unrecovered} runs? did not recover", cli(COMMANDS["series"], *words, expect=0).stdout)
 
 
 @pytest.mark.parametrize("defect", ["whole", "node"])

@@ -99,8 +99,8 @@ class TestRuns:
     @pytest.mark.parametrize(
         ("name", "message"),
         [
-            ("never_unsealed", r"after_start did not succeed on n1 within 3 s: Refused: not with \*+ "),
-            ("not_unsealed", r"sealed for \*+'"),
+            ("never_unsealed", r"after_start did not succeed on n1 within 3 s: Refused: not with [*%+^]+ "),
+            ("not_unsealed", r"sealed for [*%+^]+'"),
             ("buggy", r"after_start for n1 raised AttributeError.* \(sealed_stores.py:\d+\)"),
             ("buggy_set_up", r"^set_up for n1: KeyError: 'y' \(sealed_stores.py:\d+\)$"),
             ("misspelled", "^set_up has not returned the secret 'tokn': choose from token$"),
