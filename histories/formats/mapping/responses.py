@@ -30,10 +30,10 @@ from ...columns import NEVER, OUTCOMES, Columns
 from ...field_mapping import ALL, COUNT, ECHO, MEANINGS, TEXT_KEYS, FieldMapping
 from ...history import History
 from ...operation import Value, is_lock_operation
-from ...transactions.step_lists import are_steps
 from ...value import ATOMS, to_value
 from ..rows.numbering import combinations, recoded
 from ..vocabulary import COMPARING, CONDITIONAL, COUNTER_OPS, READ_OPS
+lazy from ..parsers.forms import are_steps
 
 _STORES = ({"read", "write"}, {"get", "put"}, {"get", "append"}, {"get", "put", "append"})
 _OBJECT_STORE_OPS = CONDITIONAL | {"get", "put", "delete"}
@@ -271,7 +271,7 @@ class _Rewriter:
     def _is_result(self, f: str, response: Value) -> bool:
         """Whether the response lists a transaction's steps, or says if a condition such as a put's version held."""
         if type(response) is not bool:
-            return bool(response) and are_steps(response)
+            return are_steps(response)
         kind = self.kinds[f]
         return kind in CONDITIONAL or (kind == "put" and tuple in map(type, self.responses.inputs(f)))
 
