@@ -78,7 +78,7 @@ def _lengths(translation: Translation, limit: int) -> Iterator[Contents]:
         results = {"grow": ANY, "len": length, "empty": length == 0, "full": 0 < limit <= length}
         return () if bounded and length > limit else ((results[operation.f], length),)
 
-    updates = {call: _growth(translation.operation(call)) for call in translation.arguments}
+    updates = {call: _growth(operation) for call, operation in translation.operations.items()}
     for call, end in translation.returns.items():
         if call.name in counting and end.result:
             updates[call] = replace(updates[call], f="len", output=end.result.value)
@@ -99,8 +99,7 @@ def _growth(operation: TranslatedCall) -> TranslatedCall:
 
 def _elements_of_set(translation: Translation) -> Iterator[Contents]:
     if helpers := _helpers(translation, _SIZES, of_keys=False):
-        operations = {call: translation.operation(call) for call in translation.arguments}
-        updates = {call: each for call, each in operations.items() if each.f in ("add", "remove")}
+        updates = {call: each for call, each in translation.operations.items() if each.f in ("add", "remove")}
         model = _set_model(_initial_elements(translation), evicts=False)
         yield Contents(history_of(translation.log, updates | helpers), _methods(translation, helpers), model)
 
@@ -138,7 +137,7 @@ def _keys_of_store(translation: Translation, has_default: bool) -> Iterator[Cont
 
 def _effect_on_key(translation: Translation, call: Call, reads_show_keys: bool) -> TranslatedCall:
     """Translate a call to a store. A `touch` may or may not add its key, as a read of a `defaultdict` does."""
-    original = translation.operation(call)
+    original = translation.operations[call]
     effect = TranslatedCall("add", None, _member(translation.arguments[call].key), original.outcome)
     if original.f == "cas" and original.output is False:
         return replace(effect, outcome="fail")

@@ -14,6 +14,7 @@ The translation records each meaning that it assumes, and guesses.py tries the o
 import re
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, MappingView, Sequence
+from functools import cached_property
 from itertools import count
 from math import inf
 from typing import Final
@@ -103,33 +104,15 @@ class Translation:
         self._spellings = self._standard_spellings()
 
     def history(self) -> History:
-        operations = {call: self.operation(call) for call in self.arguments}
+        operations = self.operations
         if self.specification.evicts:
             operations = {call: _with_eviction(call, operation) for call, operation in operations.items()}
         return history_of(self.events, operations, self._notes()).with_initial(self._initial())
 
-    def operation(self, call: Call) -> TranslatedCall:
-        specification = self.specification
-        operation = self._request(call)
-        end = self.returns.get(call)
-        if end is None:
-            return replace(operation, outcome="info")
-        if end.error:
-            return self._with_error(operation, call, end.error)
-        if call.acquire and operation.f == "release" and self.operation(call.acquire).outcome == "fail":
-            return replace(operation, outcome="fail")  # The guard held nothing.
-
-        if end.result is None and operation.f in READ_OPS | RETURNING_VALUES:
-            raise UsageError(f"record({call.name!r}) has no result: set `call.result` inside `with … as call`")
-        result = end.result or NOTHING
-        if specification.own_model:
-            require_faithful(call.name, result, is_argument=False)
-            return replace(operation, output=self._value(result))
-        if result is TARGET and operation.f in READ_OPS:
-            raise UsageError(f"{call.name}() returned the object itself: return a copy, or make one inside record()")
-        if operation.f in RETURNING_VALUES:
-            return self._with_value(operation, call, result)
-        return self._with_status(operation, call, result)
+    @cached_property
+    def operations(self) -> Mapping[Call, TranslatedCall]:
+        """The operation of each checked call, without regard to evictions."""
+        return {call: self._operation(call) for call in self.arguments}
 
     def meaning_of(self, call: Call, error: type[BaseException]) -> tuple[Meaning | None, bool]:
         """Return the meaning of a call's exception, if it has one, and whether the user has declared it."""
@@ -203,8 +186,8 @@ class Translation:
     def _standard_spellings(self) -> dict[tuple[Value, Value], Value]:
         """Map each (key, value) that a call may return to the written value that it stands for."""
         spellings = {(key, value): value for key, value in self._written}  # SQLite returns True as 1.
-        for key, value in self._written if self._as_text else ():
-            if isinstance(value, int | float):
+        for key, value in self._written:
+            if self._as_text and isinstance(value, int | float):
                 spellings.setdefault((key, str(value)), value)
         if self.specification.placeholder == "missing":  # Storing the placeholder is then the same as a delete.
             for call, result in self._reads():
@@ -264,6 +247,29 @@ class Translation:
         if isinstance(value, tuple) and self.names[call.name] == "read" and "add" in self.names.values():
             return tuple(self._spellings.get((key, element), element) for element in value)
         return self._spellings.get((key, value), value)
+
+    def _operation(self, call: Call) -> TranslatedCall:
+        specification = self.specification
+        operation = self._request(call)
+        end = self.returns.get(call)
+        if end is None:
+            return replace(operation, outcome="info")
+        if end.error:
+            return self._with_error(operation, call, end.error)
+        if call.acquire and operation.f == "release" and self._operation(call.acquire).outcome == "fail":
+            return replace(operation, outcome="fail")  # The guard held nothing.
+
+        if end.result is None and operation.f in READ_OPS | RETURNING_VALUES:
+            raise UsageError(f"record({call.name!r}) has no result: set `call.result` inside `with … as call`")
+        result = end.result or NOTHING
+        if specification.own_model:
+            require_faithful(call.name, result, is_argument=False)
+            return replace(operation, output=self._value(result))
+        if result is TARGET and operation.f in READ_OPS:
+            raise UsageError(f"{call.name}() returned the object itself: return a copy, or make one inside record()")
+        if operation.f in RETURNING_VALUES:
+            return self._with_value(operation, call, result)
+        return self._with_status(operation, call, result)
 
     def _request(self, call: Call) -> TranslatedCall:
         f, arguments = self.names[call.name], self.arguments[call]

@@ -22,7 +22,7 @@ def unchecked_methods(translation: Translation) -> set[str]:
         return helpers
     ignored, results = set[str](), defaultdict[str, dict[Call, Snapshot]](dict)
     for call, end in translation.returns.items():
-        operation = translation.operation(call)
+        operation = translation.operations[call]
         if end.result and operation.outcome == "ok" and operation.f not in RETURNING_VALUES:
             results[call.name][call] = end.result
             if operation.output is None or operation.f in ("acquire", "release"):
