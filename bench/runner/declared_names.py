@@ -43,8 +43,9 @@ def require_known_names(system: System, test: Test, deployment: Deployment) -> N
     _require(f"{system.name}: defaults", "setting", system.defaults, Test.__struct_fields__)
     if model.admin and not model.foreign and deployment.admin is None:
         raise UsageError(f"{system.name}: no node performs FaultModel.admin: pass its constructor as Deployment.admin")
-    for adapter in adapters_in(system.database) if system.database else ():
-        _require_spelling(adapter)
+    if system.database:
+        for adapter in adapters_in(system.database):
+            _require_spelling(adapter)
 
 
 def require_known_messages(test: Test, system: System, deployment: Deployment) -> None:
@@ -78,8 +79,9 @@ def _require_spelling(adapter: Adapter) -> None:
     classes = [base for base in type(adapter).__mro__ if base not in Adapter.__mro__]
     members = {name for base in classes for name in vars(base)}
     own_names = [name for name in sorted(members) if not name.startswith("_")]
-    for hook in OPTIONAL_TESTS:
-        for name in () if hook in members else get_close_matches(hook, own_names, cutoff=MIN_SIMILARITY):
+    undefined_hooks = [hook for hook in OPTIONAL_TESTS if hook not in members]
+    for hook in undefined_hooks:
+        for name in get_close_matches(hook, own_names, cutoff=MIN_SIMILARITY):
             if not any(_is_used_in(base.__module__, name) for base in classes):
                 raise UsageError(
                     f"{type(adapter).__name__}.{name} is never used by Splitbrain: did you mean {hook}? "

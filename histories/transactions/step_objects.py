@@ -82,7 +82,8 @@ def with_steps(data: bytes, output_field: str | None = None) -> bytes | None:
 def _result_field(records: Sequence[_Record], step_fields: set[str], output_field: str | None) -> str | None:
     """Return the field that has the responses as steps, if another field has the requests."""
     names = {name for record in records for name in record}
-    for name in [output_field] if output_field else fields_suggesting("output", sorted(names)):
+    candidates = [output_field] if output_field else fields_suggesting("output", sorted(names))
+    for name in candidates:
         if step_fields - {name} and any(_steps(record.get(name)) for record in records):
             return name
     return None

@@ -67,7 +67,9 @@ def final_reads(run: RunMetrics) -> Iterator[str | Caveat]:
 
 def selectors(run: RunMetrics) -> Iterator[str | Caveat]:
     """Each run is a chance for the selectors of the user's schedule, such as `role:primary`, to match a server."""
-    for unit in run.finished.summary.units if run.test.schedule else ():
+    if not run.test.schedule:
+        return
+    for unit in run.finished.summary.units:
         subject = f"the target of {scheduled_name(run, unit.fault)}"
         if not unit.unmatched:
             yield subject

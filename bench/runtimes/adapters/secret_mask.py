@@ -139,7 +139,8 @@ def _unless_own(secrets: Mapping[str, str]) -> dict[str, str]:
 def _leaves(name: str, value: object) -> Iterator[tuple[str, str]]:
     """Yield the values inside nested dictionaries and lists, each with its path."""
     if isinstance(value, Mapping | list | tuple):
-        for key, item in value.items() if isinstance(value, Mapping) else enumerate(value):
+        entries = value.items() if isinstance(value, Mapping) else enumerate(value)
+        for key, item in entries:
             yield from _leaves(f"{name}.{key}", item)
     else:
         yield name, (os.fsdecode(value) if isinstance(value, bytes) else str(value)).strip()

@@ -1,4 +1,4 @@
-"""What a simulator has seen of a server's connections, which decides whether they can explain an error."""
+"""The lost connections of a simulated server, which decide whether an error in its log is ignored."""
 
 from enum import IntEnum
 

@@ -27,7 +27,7 @@ def cells_to_restore(builder: MappingBuilder, table: Table) -> dict[str, dict[in
     if not any(text != text.strip() for texts in table.source.spellings.values() for text in texts.values()):
         return {}
     others = {text for field in builder.fields_for(*_NO_DATA) for text in table.cells_with_spaces(field).values()}
-    kept = {}
+    texts_by_field = {}
     for field in builder.fields_for(*_DATA):
         cells = table.cells_with_spaces(field)
         # Spaces in every row, also in those without a value, are padding too.
@@ -37,8 +37,8 @@ def cells_to_restore(builder: MappingBuilder, table: Table) -> dict[str, dict[in
             if any(strip(text) != text for text in padded):
                 cells = {row: strip(text) for row, text in cells.items()}
         if texts := {row: text for row, text in cells.items() if text != text.strip()}:
-            kept[field] = texts
-    if not kept:
+            texts_by_field[field] = texts
+    if not texts_by_field:
         return {}
 
     declared = builder.user_meaning("", SPACES)
@@ -46,6 +46,6 @@ def cells_to_restore(builder: MappingBuilder, table: Table) -> dict[str, dict[in
     if not declared:
         option = "answers", SPACES
         choices: dict[str, Options] = {"padding": {option: "null"}, "a part of it": {option: "value"}}
-        example = next(text for texts in kept.values() for text in texts.values())
+        example = next(text for texts in texts_by_field.values() for text in texts.values())
         builder.ask(f"what the spaces around a value such as {example[:40]!r} are", choices)
-    return kept if declared == "value" else {}
+    return texts_by_field if declared == "value" else {}

@@ -1,4 +1,4 @@
-"""What a series prints about its inconclusive runs."""
+"""The output of a series that has inconclusive runs."""
 
 import pytest
 from msgspec.structs import replace
