@@ -177,6 +177,8 @@ class Transport(Servers):
             framed = "".join(f"@response {line}\n" for line in response.split("\n"))
         self.responses["n1"] = [framed.encode()]
         if isinstance(client, Command | Process):
+            # The last `cat` may not have reached the end of its file yet, and must not find new text there.
+            Path("response").unlink(missing_ok=True)
             Path("response").write_text(framed)
 
 
