@@ -34,6 +34,10 @@ class SlowInvocation(Invocation, frozen=True, kw_only=True, gc=False):
     pause: int
 
 
+class DirectInvocation(Invocation, frozen=True, kw_only=True, gc=False):
+    """An invocation that its client sends only once, to its own server. Only the client sees this class."""
+
+
 class Completion(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     """The response to the invocation with the same `operation` number, recorded after it arrived."""
 

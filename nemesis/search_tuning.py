@@ -1,22 +1,18 @@
 """The search's probabilities and limits, each with its reason. Times are nanoseconds.
 
-bench/search/rotation.py has the order and the shares of the runs, and bench/dense/themes.py the probabilities of dense
-walks.
+bench/search/rotation.py has the order and the shares of the runs, and bench/walks/themes.py the probabilities of walks.
 
-A churn run consists of *steps* (`Scene`), in each of which one server leaves and another returns. A *stranded* write is
-sent to a server that is cut off. A *move* drives servers towards rare crash points.
-
-A *stall* suspends one thread at a *point*, a code location. *Localization* reruns a failure to find the steps or the
-point that it needs. A value that a tuple of choices repeats is picked more often.
+A *move* drives servers towards rare crash points.
+A *stall* suspends one thread at a *point*, a code location. *Localization* reruns a failure to find the point that
+it needs.
 """
 
-from typing import Final, NamedTuple
+from typing import Final
 
 from splitbrain.support.units import MILLISECOND, SECOND
 
 from .family import Family
 from .plan import Move
-from .scene import DepartureFault, Ending, MessageFault, Restarted, Rule
 
 # Dividing the work (bench/search/scheduler.py)
 
@@ -32,8 +28,6 @@ WORK_OF_START, WORK_OF_SECOND = 25, 4
 """The cost of a server start and of one virtual second, in operations. It fits servers written in C and Go."""
 WORK_OF_LARGE_VALUE: Final = 6
 """The cost of an operation in a run for which the search has chosen large values."""
-WORK_OF_STEP: Final = 4
-"""The cost of one step of a dense walk."""
 OVERLAP, MIN_OVERLAP = 4, 2
 """A run ignores the latest 1/OVERLAP of the earlier runs, and at least MIN_OVERLAP. They may still be running."""
 FIRST_INDEPENDENT, INDEPENDENT_EVERY = 40, 16
@@ -42,24 +36,20 @@ FIRST_INDEPENDENT, INDEPENDENT_EVERY = 40, 16
 # Run sizes (bench/search/sizes.py)
 
 FIRST_OPERATIONS: Final = 400
-FIRST_SCENES: Final = 14
-"""The length of the first random-fault run and churn run. The n-th is n times as long: common bugs show early."""
-MAX_SCENES: Final = 70
-"""A longer churn run would save few server starts, and make each rerun of a failure more expensive."""
-CHURN_KEYS: Final = 16
-"""The number of keys in a churn run. A step writes three, so a key is not reused before an absent server returns."""
-
-# Walks (bench/search/walks/planning.py, sizes.py)
-
-COMBINED_STEPS: Final = 40
-NARROW_STYLES: Final = 5
-"""The length of a combined walk, and the most styles of a narrow one. Each run draws its own knobs and pairs."""
-MILD_WALKS, MILD_STEPS = 0.7, 0.4
-"""The share of combined walks in which a mild fault accompanies the others, and of their steps that have it."""
-ONLY_MILD_STEPS: Final = 0.25
-"""The share of those steps without another fault. A second fault often delays a failover until a lease has ended."""
+"""The length of the first run with random faults. The n-th is n times as long: common bugs show early."""
+WALK_KEYS: Final = 16
+"""The keys of a walk with several groups, or whose writes overwrite. A lost value then stays lost for many steps."""
 WALK_CLIENTS_PER_SERVER: Final = 4
 """Some clients wait long for a response, and the others must still be able to reach their server."""
+LAB_CLIENTS: Final = 5
+"""Each client is a process. Five allow for concurrent requests while some clients still believe in an old leader."""
+
+# The runs of nodes and services (bench/search/scheduler.py)
+
+WALKS_EVERY: Final = 4
+"""One run in this many has walks, because it costs as much as many runs with random faults."""
+FIRST_RESIZED, RESIZED_EVERY = 22, 4
+"""From this run on, one in this many has random faults and more servers."""
 
 # Planning a crash-point run (bench/search/crash_points/planning.py, coverage_table.py)
 
@@ -84,140 +74,14 @@ RESTING_RUNS: Final = 3
 A server with a stale read after every partition would otherwise fail in every run, before it reaches its rare points.
 """
 
-# Rerunning a failure (bench/search/risky_settings.py, churn/run.py, churn/localization.py)
+# Rerunning a failure (bench/search/risky_settings.py, resized_run.py)
 
 MIN_CONTROL_OPERATIONS: Final = 40
 """A control run with large values has as many operations as the failed run, and at least this many."""
 OTHER_SEEDS: Final = 2
 """A run without the move may pass by chance, so this many more seeds are tried before the verdict is unknown."""
 SIZE_CONTROL_OPERATIONS: Final = 200
-"""The operations of a fault-free control run with a churn run's sizes. They reach each key several times."""
-LOCALIZATION_TAILS: Final = (2, 4, 8)
-LOCALIZATION_SEEDS: Final = 2
-"""A failed churn run is rerun with only this many final steps, each with this many seeds. Damage shows quickly."""
-LOCALIZATION_WRITES: Final = (1, 10)
-"""A short churn run is rerun with at most this many writes per step."""
-LOCALIZATION_SCENES, SCENES_OF_START = 100, 4
-"""The total budget of these reruns, and the startup cost of each, both in steps."""
-
-# Churn steps (bench/search/churn/planning.py). A *style* picks one value from each tuple. A step is *cut short* if it
-# does not wait until clients are served.
-
-STEPS_PER_STYLE: Final = 8
-"""The number of consecutive steps in one style. A bug often needs the same type of step twice."""
-CUTS_SHORT: Final = (0.4, 0.6, 0.85)
-"""The probability that a step is cut short after a leader has left. Only election bugs need such steps."""
-WITH_LEADER, AFTER_RESTART = 0.4, 0.15
-"""Factors for that probability. If the leader stayed there is no election, and a restart's damage needs writes."""
-RESTARTS: Final = (0.2, 0.6, 1.0)
-"""The probability of a restart after a step that is cut short, when a server has just made a promise."""
-AFTER_WHOLE: Final = 0.6
-"""The factor for that probability after a full step. For most servers, starting is the most expensive operation."""
-RESTARTED: Final[dict[Restarted, int]] = {"survivor": 10, "absent": 8, "all": 1}
-"""Weights for which server restarts. Only the survivor can tell the next majority what has happened.
-
-The absent server forgets how much of its log is committed, just before it must truncate that log.
-"""
-POWER_FAILURES: Final = 1 / 3
-"""The share of restarts that lose unsynced writes. Peers notice them late, because no connection is closed."""
-LEADER_LEAVES: Final = 0.85
-"""The probability that the leader leaves instead of the follower. Only that causes an election."""
-DEPARTURE_WEIGHTS: Final[tuple[dict[DepartureFault, int], ...]] = (
-    {"partition": 1},
-    {"partition": 1},
-    {"partition": 2, "kill": 1, "pause": 1},
-)
-"""Weights for the fault that removes a server. Only a partition allows a concurrent restart, and stranded writes."""
-ELECTION_PACKETS, WRITE_PACKETS = 10, 5
-"""The approximate number of packets between two servers for an election with its first entry, and for a write."""
-WRITES: Final = (2, 10, 10)
-"""The maximum number of writes in a full step. With more than a few, catching up takes several messages."""
-FLOODS: Final = (0, 0, 0.3)
-FLOOD: Final = 60
-"""The probability that a full step has FLOOD writes, after which the absent server may need a snapshot."""
-STRANDED: Final = (0, 3, 16)
-"""The maximum number of stranded writes. The server must discard them later, and they may outnumber new entries."""
-DIVERGING_WRITES, DIVERGING_STRANDED = (2, 2, 10), (3, 16)
-"""WRITES and STRANDED in a run whose logs should diverge. Many acknowledged writes would overwrite a stale suffix."""
-KEEPS_KEY: Final = 1 / 5
-"""The share of styles that write only one key. That exposes a write that is applied twice, but hides other bugs."""
-
-# Churn runs of external programs that wait for elections and commits (bench/search/churn/planning.py)
-
-TRIGGERED_TIMEOUT: Final = 5
-"""The factor for the clients' timeout. A stranded write can be acknowledged only two elections later."""
-ELECTION_ROUNDS: Final = (1, 2)
-"""The broadcasts with which a candidate reacts to votes, up to its first entry. A pre-vote adds one."""
-INTERRUPTED_LEADERS: Final = (1, 2, 2, 3)
-"""The number of leaders that are isolated in a row before clients are served again."""
-TRIGGERED_STRANDED: Final = (2, 16)
-"""The number of stranded writes. Many of them may take more than one message to replicate."""
-
-# Churn runs of course labs (bench/search/churn/lab_planning.py, sizes.py)
-
-LAB_SCENES: Final = 28
-"""The most steps in a run. Each run draws one snapshot threshold, so several short runs find more than a long one."""
-LAB_KEYS, LAB_CLIENTS = 8, 5
-"""Each client is a process. Five allow for concurrent requests while some clients still believe in an old leader."""
-LAB_WRITES: Final = (1, 1, 1, 8)
-"""The writes of a step. After many, the absent server may need a snapshot."""
-LAB_REQUEST_PACKETS: Final = 16
-"""The most packets before a leader leaves. All clients are served after about ten, and then keep believing in it."""
-LAB_BRIEF_LEADERSHIP, LAB_LONG_LEADERSHIP = (0, 2), (3, 10)
-"""The ranges of packets from an election until its winner leaves. Each heartbeat or log repair takes two."""
-LAB_BRIEF_LEADERS, LAB_STRANDED = (1, 1, 1, 2), (1, 2)
-"""The number of leaders in a row that leave at once, and the new writes that each gets."""
-LAB_MESSAGE_FAULT_SHARE: Final = 0.6
-"""The probability of each message fault, in the steps that may have them."""
-LAB_RESTARTED: Final[dict[Restarted, int]] = {"survivor": 1, "all": 3}
-"""Weights for which server restarts. A lab's servers start quickly, and a restart of all tests the most."""
-
-# Churn runs of nodes and services (bench/search/churn/node_planning.py, sizes.py)
-
-NODE_CHURN_EVERY: Final = 8
-"""At most one run in this many is a churn run, because it costs as much as many random-fault runs."""
-DENSE_EVERY: Final = 4
-"""If the search has dense walks, they share one run in this many with quorum churn."""
-FIRST_RESIZED, RESIZED_EVERY = 22, 4
-"""From this run on, one in this many has random faults and more servers."""
-NODE_KEYS, NODE_CLIENTS = 32, 10
-"""The numbers of keys and clients. A stranded write occupies one of each."""
-NODE_STEPS_PER_STYLE: Final = 15
-PLAIN_STYLES: Final = 0.6
-"""The number of consecutive steps in one style, and the share of styles in which only leaders leave, by partitions."""
-SERVED_SCENES: Final = (0.1, 0.25, 0.5)
-"""The probability that a step first waits until clients are served. That lets logs converge."""
-NODE_WRITES, NODE_STRANDED = (1, 4, 9), (0, 2, 6, 8)
-"""The maximum number of writes in such a step, and the number of stranded writes."""
-ENDINGS: Final[tuple[dict[Ending, int], ...]] = (
-    {"broadcast": 2, "response": 3},
-    {"broadcast": 3, "response": 1, "packets": 1},
-    {"broadcast": 1, "response": 1, "packets": 3},
-)
-"""The weights of the events that end a step. Plain styles use the first set."""
-HIDES, RACES, NODE_RESTARTS, FOLLOWER_LEAVES = (0, 0.9, 0.9), (0, 0, 0, 0.3), (0, 0, 0.3, 0.8), (0.05, 0.5)
-"""The probabilities of the corresponding `Scene` fields."""
-RULE_FAMILIES: Final[dict[Rule, str]] = {"restart": "kill", "redeliver": "old-messages", "admin": "admin"}
-"""The fault type that each `Scene.rule` needs."""
-REPLY_CLASSES: Final = (0, 0, 0, 1, 2, 3)
-"""The reply class of a rule. The first replies of a run are usually votes or promises."""
-
-# Variations of a search of nodes and services (bench/search/churn/variations.py)
-
-SPLITS, QUORUM_LOSSES, INTERRUPTED_WRITES = (0, 0.5, 0.9), (0, 0, 0.3), (0, 1)
-"""The probabilities of these variations in a step. Each style picks one."""
-MESSAGE_FAULT_SHARES: Final = (0, 0.5, 0.5)
-"""The probability of each message fault. Each run picks one."""
-
-# Hot-key runs (bench/search/hot_key.py)
-
-HOT_OPERATIONS: Final = 300
-HOT_DELAY_NS, HOT_TIMEOUT_SHARE = 40 * MILLISECOND, 1 / 10
-"""The longest delay of a message, and its limit relative to the clients' timeout. Several reads must fit into it."""
-HOT_DELAY_RATE, HOT_LOSS_RATE = 0.3, 0.05
-"""Most messages stay fast, so that reads can overtake a write."""
-HOT_PACKET_LOSS_RATE: Final = 0.15
-"""It is higher, because only a loss makes a single packet much later than the others."""
+"""The operations of a fault-free control run with a walk's sizes. They reach each key several times."""
 
 # Thread suspension (bench/search/suspension/planning.py, suspension/localization.py)
 
@@ -248,78 +112,8 @@ RECOVERY_TIMEOUT_NS: Final = 20 * SECOND
 """The time that a system gets to elect a leader or to serve again, unless it declares a different one."""
 INSTANT_NS: Final = 1000
 """Shorter than any step of a server."""
-
-# Executing a churn run (bench/runner/churn/controller.py)
-
-QUICK_RESTART_NS: Final = 10 * MILLISECOND
-"""How long a server stays down. It should be back before the next election begins."""
-PROBE_GAP_NS: Final = 150 * MILLISECOND
-PROBE_GROWTH: Final = 0.15
-"""The time between two probes for a leader: at least PROBE_GAP_NS, or this fraction of the time waited so far."""
-BACKLOG_DRAIN_NS: Final = 60 * MILLISECOND
-"""The time in which servers respond to the packets that a partition held back. An election begins later."""
-BROADCAST_TIME_NS: Final = MILLISECOND
-"""A server sends the packets of one broadcast within this time."""
-REACTION_TIME_NS: Final = 20 * MILLISECOND
-"""A server reacts to a packet within this time, including a few syncs. Heartbeats are usually further apart."""
 MAX_ROLE_AGE_NS: Final = 450 * MILLISECOND
 """The time within which the runtime polls each server's role."""
-MIN_ELECTION_NS: Final = 2 * SECOND
-"""The minimum time allowed for an election. The elections so far may have been unusually fast."""
-MIN_TIMEOUT_NS: Final = 5 * MILLISECOND
-"""The time that a client needs to connect and to send."""
-LATENCY_TIMEOUT_FACTOR: Final = 10
-"""A request times out after this multiple of its usual latency. Waiting costs CPU time, since servers run timers."""
-KEYS_AFTER_RESTART: Final = 2
-"""The number of recent keys that are reread on a restarted server. A restart damages the end of a log."""
-MAX_UNSERVED_MAJORITIES: Final = 3
-"""A churn run ends once a majority has failed to serve this many times. Such a system needs all its servers."""
-
-# Executing a churn run of nodes or services (bench/runner/churn/node_controller.py)
-
-MAX_READS_PER_STEP: Final = 12
-"""A step reads at most this many keys, the most recently written. Reads are most of a churn run's cost."""
-WRITE_ATTEMPTS: Final = 8
-"""A step waits one failover time for its end, and checks this many times that a write is in flight."""
-SPARE_CLIENTS: Final = 2
-"""Stranded writes leave this many clients free for reads."""
-BEFORE_HIDING_NS: Final = 15 * MILLISECOND
-"""The time in which stranded writes reach an isolated server, and its last responses reach their clients."""
-RARE_WRITES: Final = 10
-"""Only this many occurrences of a write sequence are interrupted. Otherwise log appends would take all the kills."""
-RACE_PAUSE, REDELIVERY_INTERVAL = 1 / 3, 1 / 50
-"""The pause before a race and the time between two redeliveries, relative to the system's failover time."""
-
-
-class MessageFaultSettings(NamedTuple):
-    """The fields of a `Fault`, with its delay relative to the system's failover time."""
-
-    family: Family
-    shape: str
-    rate: float
-    relative_delay: float
-
-
-MESSAGE_FAULTS: Final[dict[MessageFault, MessageFaultSettings]] = {
-    "duplicate": MessageFaultSettings("messages.duplicate", "", 0.3, 0.02),
-    "loss": MessageFaultSettings("messages.loss", "servers", 0.1, 0),
-    "delay": MessageFaultSettings("messages.delay", "servers", 0.1, 1),
-    "old-messages": MessageFaultSettings("old-messages", "servers", 1.0, REDELIVERY_INTERVAL),
-    "old-requests": MessageFaultSettings("old-messages", "requests", 1.0, 0.05),
-}
-"""The faults behind `Scene.message_faults`. They are mild enough for a bare majority to make progress."""
-
-# Executing a churn run of a course lab (bench/runner/churn/lab_controller.py)
-
-LAB_MESSAGE_FAULTS: Final[dict[MessageFault, MessageFaultSettings]] = {
-    "loss": MessageFaultSettings("packets.reset", "replies", 0.8, 0),
-    "delay": MessageFaultSettings("links.hold", "servers", 0.3, 0),
-}
-"""Clients retry requests that were applied, and calls overtake those on held connections."""
-LAB_REQUESTS_NS: Final = 300 * MILLISECOND
-"""The longest wait for the packets of concurrent requests. Many solutions replicate only with their next heartbeat."""
-LAB_READ_EVERY: Final = 3
-"""One in this many concurrent requests is a read."""
 
 # Executing a crash-point run (injection/crash_point_selector.py, bench/runner/crash_points/controller.py)
 
@@ -390,11 +184,6 @@ AFTER_LAST_STALL_NS: Final = SECOND
 """How long requests continue after the last stall, to expose its damage."""
 MAX_REQUESTS_WITHOUT_POINTS: Final = 30
 """A server that serves this many requests without reaching a stall point is assumed to be single-threaded."""
-
-# Executing a hot-key run (bench/runner/requests/hot_key.py)
-
-HOT_INTERVAL_NS: Final = 2 * MILLISECOND
-"""The mean time between two requests."""
 
 # The reads after a fault (bench/runner/requests/key_guard.py)
 

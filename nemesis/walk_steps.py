@@ -1,22 +1,55 @@
 """The steps of a walk, as data. A step names no server, so it works at any position and with any seed."""
 
+from functools import lru_cache
 from typing import Literal
 
 from msgspec import Struct
-from msgspec.structs import force_setattr
+from msgspec.structs import force_setattr, replace
+
+from splitbrain.errors import UsageError
+
+
+class WalkStep(Struct, frozen=True, omit_defaults=True, repr_omit_defaults=True):
+    """One step of a walk: a list of moves, such as faults, requests and waits.
+
+    >>> step = WalkStep("heal, isolate leader, requests 2, serve")
+    >>> run("raft", plan=Plan([], Outline("10s"), steps=[step, step])).grade
+    'valid'
+
+    Args:
+        moves: The moves, separated by commas: see docs/reference/walks.md.
+        seed: Decides the step's own random choices.
+        group: The group whose servers take part. By default, it is the one that serves the key in use.
+    """
+
+    moves: str
+    seed: int = 0
+    group: str = ""
+
+    def __post_init__(self) -> None:
+        if not isinstance(self.moves, str):
+            raise UsageError(f'WalkStep: moves is {self.moves!r:.80}: pass a string such as "isolate leader, serve"')
+
+    def split(self) -> tuple[tuple[str, str], ...]:
+        """Return the verb and the argument of each move."""
+        return split_moves(self.moves)
+
+    def without(self, verb: str) -> WalkStep:
+        """Return the step without its moves that have this verb."""
+        moves = (" ".join(move).strip() for move in self.split() if move[0] != verb)
+        return replace(self, moves=", ".join(moves))
 
 
 class CombinedStep(Struct, frozen=True, omit_defaults=True, repr_omit_defaults=True):
-    """One step of a combined walk: it provokes an activity, interrupts it with a fault, and looks for damage.
+    """A way to write a step of a walk: it provokes an activity, interrupts it with a fault, and looks for damage.
 
-    docs/explanation/search.md#combined-walks lists the activities and faults. The sequels are `read elsewhere`,
-    `promote` and `none`.
+    docs/reference/walks.md#other-ways-to-write-a-step lists the activities, faults and sequels.
 
     Args:
         activity: What the servers are made to do, such as `election`.
         fault: What interrupts them, such as `disk error`.
         sequel: How the step then looks for damage, such as `promote`.
-        seed: Decides the details: the victim, and the packet or file call at which the fault begins.
+        seed: Decides the details: the packet at which the fault begins.
         group: The group whose servers take part, in a system with several. The first step decides for its whole run.
         also: Further faults that meet the activity. They take no server away, and so can accompany any other.
     """
@@ -37,7 +70,7 @@ class CombinedStep(Struct, frozen=True, omit_defaults=True, repr_omit_defaults=T
 
 
 class NarrowStep(Struct, frozen=True, kw_only=True, omit_defaults=True, repr_omit_defaults=True):
-    """One step of a narrow walk, which changes the majority without waiting for service.
+    """A way to write a step of a walk that changes the majority without waiting for service.
 
     The *actor* is the server at which the previous step ended.
 
@@ -68,16 +101,13 @@ class NarrowStep(Struct, frozen=True, kw_only=True, omit_defaults=True, repr_omi
     group: str = ""
 
 
-class StepRecord(Struct, frozen=True):
-    """A step that a run has begun at the time `started` (nanoseconds).
-
-    `units` has the id of each fault that met a combined step's activity, by its name in the step.
-    """
-
-    started: int
-    units: dict[str, int] = {}
+@lru_cache(maxsize=4096)
+def split_moves(moves: str) -> tuple[tuple[str, str], ...]:
+    """Turn `heal, isolate leader` into (("heal", ""), ("isolate", "leader"))."""
+    words = (move.split() for move in moves.split(","))
+    return tuple((verb, " ".join(argument)) for verb, *argument in filter(None, words))
 
 
-def pair_name(activity: str, fault: str) -> str:
-    """The name under which coverage counts this combination."""
-    return f"{activity} + {fault}"
+def pair_name(moment: str, fault: str) -> str:
+    """The name under which coverage counts a fault that began at a moment."""
+    return f"{moment} + {fault}"

@@ -19,7 +19,7 @@ class CourseLab:
         partitions_reject: Whether every simulated partition rejects connections, even in a written schedule.
         replaces_clients: Whether a timeout kills the client. Otherwise it keeps retrying, and its next request waits.
         unfinished: The parts of the lab that are not tested, such as `"snapshots"`. A pass names them in a caveat.
-        churn_share: The work that a search spends on quorum churn, relative to random faults.
+        churn_share: The work that a search spends on walks, relative to random faults.
         suspension_share: The same for thread suspension. Crash points get none, because only the kit writes files.
     """
 

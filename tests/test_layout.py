@@ -23,7 +23,7 @@ ORDERS = {
         *("exit_codes", "verdict_guard", "definition", "workloads", "runtimes", "applications", "storage", "checking"),
         *("recorder", "runner", "time_budget", "diagnosis", "pipeline"),
         *("secondary_failures", "investigation", "date_fallback"),
-        *("dense", "shrinking", "search", "regression", "model_checking", "campaign"),
+        *("walks", "shrinking", "search", "regression", "model_checking", "campaign"),
         *("labs", "kits", "testing", "web", "cli"),
     ),
     "bench.pipeline": (

@@ -262,7 +262,7 @@ class CampaignSession:
     def _show_early(self, row: ResultRow) -> None:
         """Report a search run's failure immediately, because its reruns can take minutes."""
         is_first_run = row.number >= 0 and row.number not in self._done  # Saving an example repeats its number.
-        if is_first_run and row.plan and not row.requests:  # A dense walk is not localized.
+        if is_first_run and row.plan and not row.requests:  # A walk is not localized.
             self._announce(row)
 
     def _announce(self, row: ResultRow) -> None:

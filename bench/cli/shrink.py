@@ -232,9 +232,7 @@ def _progress(result: RunResult) -> str:
     """The size of the smallest run so far."""
     operations = pluralize(len(result.history), "operation")
     faults = pluralize(result.record.faults_begun, "fault")
-    if result.plan.walk:
-        length = f"{pluralize(len(result.plan.walk), 'step')} of quorum churn"
-    elif result.plan.steps:
+    if result.plan.steps:
         length = f"a walk of {pluralize(len(result.plan.steps), 'step')}"
     else:
         length = f"{result.test.time / SECOND:.1f} s of simulated time"

@@ -13,7 +13,7 @@ from splitbrain.reports.model.reason_codes import LARGE_VALUES, SKIPPED_TIME
 from splitbrain.systems.large_values import OPTION
 
 from .defaults import defaults_of
-from .recorded_walk import is_reduced, without_walk
+from .recorded_walk import is_reduced, with_steps, without_walk
 from .test import Test
 
 RISKY_SIZES: Final = ("servers", "keys", "clients")
@@ -21,7 +21,7 @@ RISKY_SIZES: Final = ("servers", "keys", "clients")
 REFUSABLE_SIZES: Final = ("keys", "clients")
 """The sizes that an error response can refuse. With more servers, errors show a cluster that does not form."""
 DENSE_WALKS: Final = "dense-walks"
-"""Marks a test that stands for the dense walks of its seed, whose faults and requests would fill hundreds of lines."""
+"""Marks a test that stands for the walks of its seed. Recordings of 0.13 and earlier have no steps to repeat."""
 
 
 def with_choices(test: Test, sizes: Iterable[tuple[str, int]] = ()) -> Test:
@@ -54,7 +54,9 @@ def chosen_sizes(test: Test) -> list[str]:
 
 
 def as_new_walks(test: Test) -> Test:
-    """Return the test that searches the dense walks of this one's seed again."""
+    """Return the test that performs the steps of a recorded walk. Unlike its times, they fit any seed and any code."""
+    if test.plan is not None and test.plan.hint:
+        return with_steps(test, test.plan.hint)
     return replace(without_walk(test), chosen=tuple(sorted({*test.chosen, DENSE_WALKS})))
 
 

@@ -38,6 +38,7 @@ class Request:
         timeout: Replaces the test's `timeout` during fault injection.
         pause: The client's wait after a transaction's first step (`op.pause`), during fault injection. It extends the
             timeout.
+        direct: Whether the client of a `store` sends it only once, to its own server.
     """
 
     f: str
@@ -48,6 +49,7 @@ class Request:
     new_client: bool = False
     timeout: int | None = None
     pause: int = 0
+    direct: bool = False
 
     # Type checkers see a constructor that also accepts durations such as "3s".
     if TYPE_CHECKING:
@@ -62,6 +64,7 @@ class Request:
             new_client: bool = False,
             timeout: Duration | None = None,
             pause: Duration = 0,
+            direct: bool = False,
         ) -> None: ...
 
 
@@ -316,7 +319,7 @@ class PerKey:
             key = candidates.pop(log_uniform(self._random, len(candidates)))
             step = self._generators[key].next(context)
             if isinstance(step, Request):
-                return Request(step.f, key, step.input, step.thread, step.at, step.new_client, step.timeout, step.pause)
+                return replace(step, key=key)
             if isinstance(step, Wait):
                 waits.append(step)
             else:

@@ -1,12 +1,53 @@
-"""Recognizes a test that repeats a dense walk (bench/dense/). Like a shrunk test, it has explicit requests."""
+"""Turns a walk (bench/walks/) into a test with explicit faults and requests, its *recording*, and back."""
 
+from collections.abc import Mapping
+
+from msgspec import Struct
 from msgspec.structs import replace
 
-from splitbrain.nemesis.plan import Plan
+from splitbrain.nemesis.fault import Fault, Trigger
+from splitbrain.nemesis.plan import Outline, Plan
 from splitbrain.nemesis.selection import NONE
+from splitbrain.nemesis.walk_steps import WalkStep
+from splitbrain.support.units import MILLISECOND
 
 from .defaults import defaults_of
 from .test import Requests, Test
+
+
+class WalkRecord(Struct, frozen=True):
+    """What a walk has done. Times are nanoseconds on the runtime's clock, except those of the requests.
+
+    Attributes:
+        closing: The requests of the recovery. If there are none, it was the usual one, which a recording cannot list.
+        ended_at: The end of fault injection, if the run reached it.
+        pairs: For each fault, by id, the name of its moment and its move.
+    """
+
+    faults: tuple[Fault, ...]
+    requests: Requests
+    closing: Requests
+    ended_at: int | None
+    step_starts: tuple[int, ...]
+    pairs: Mapping[int, str]
+
+
+def recording_of(test: Test, walk: WalkRecord, steps: tuple[WalkStep, ...], started_at: int, end: int) -> Test:
+    """Return the test with the walk's actions before the time `end`. Up to then, it has the same events."""
+    assert test.plan is not None
+    time = end - started_at
+
+    def recorded(fault: Fault) -> Fault:
+        begins = max(0, fault.begins - started_at)
+        at = replace(fault.at, after=begins) if isinstance(fault.at, Trigger) else begins
+        # A fault that is still active ends with fault injection. That waits for the open operations.
+        return replace(fault, at=at, lasts=min(fault.lasts, time - begins + longest_wait + MILLISECOND))
+
+    requests = [request for request in walk.requests if (request.at or 0) < time]
+    longest_wait = max((request.timeout or test.timeout for request in requests), default=0)
+    faults = (*test.plan.faults, *(recorded(fault) for fault in walk.faults if fault.begins <= end))
+    hint = steps[: sum(start <= end for start in walk.step_starts)]
+    return with_walk(test, Plan(faults, Outline(time), hint=hint), (*requests, *walk.closing))
 
 
 def with_walk(test: Test, plan: Plan, requests: Requests) -> Test:
@@ -15,13 +56,19 @@ def with_walk(test: Test, plan: Plan, requests: Requests) -> Test:
 
 
 def without_walk(test: Test) -> Test:
-    """Undo `with_walk`. Walks are generated only for tests of the default length."""
+    """Undo `with_walk`, and return the test of the default length from which the search drew the walk."""
     if not repeats_walk(test):
         return test
     defaults = defaults_of(test.system, test.workload, test.mode, test.options)
     return replace(
         test, plan=None, requests=(), time=defaults["time"], operations=defaults["operations"], open_ended=True
     )
+
+
+def with_steps(test: Test, steps: tuple[WalkStep, ...]) -> Test:
+    """Return the test that performs these steps, instead of any that it has or has recorded."""
+    test = without_walk(test)
+    return replace(test, plan=Plan((), Outline(test.time), steps=steps))
 
 
 def repeats_walk(test: Test) -> bool:

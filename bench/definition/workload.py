@@ -41,7 +41,7 @@ class Calls:
     settle: int = 0
     warms_up: bool = True
     reconfigure: Callable[[], Request] | None = None
-    """Creates a request that moves data between servers. Quorum churn sends these during failovers."""
+    """Creates a request that moves data between servers. A walk sends these during failovers."""
     write_to: Callable[[Value], Request | None] | None = None
     _last_probes: tuple[Callable[[], Request], ...] = field(default=(), kw_only=True)
     """Like `probes`, but after the final requests, because they could otherwise repair what those should find."""

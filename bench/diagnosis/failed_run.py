@@ -65,8 +65,7 @@ class FailedRun:
             faults,
             self._traffic,
             self.minimal,
-            # Only a quorum churn run has `changes`, and only a walk has `steps`.
-            is_scripted=bool(run.summary.changes or run.summary.steps),
+            is_scripted=run.summary.walk is not None or run.summary.repeats_walk,
             messages=self._messages,
             execution=execution or Execution(),
             exchanges=run.summary.exchanges,

@@ -13,13 +13,13 @@ from splitbrain.histories.event import Event, Invocation, SlowInvocation
 from splitbrain.histories.history import History
 from splitbrain.nemesis.affected_message import AffectedMessage
 from splitbrain.nemesis.fault import Effect, Fault
-from splitbrain.nemesis.walk_steps import StepRecord
 from splitbrain.support.interrupts import INTERRUPTS
 
 from ..checking.runs.failed_programs import with_failed_programs
 from ..checking.runs.finished_run import FinishedRun, RunnerSummary
 from ..checking.runs.live_check import LiveChecker
 from ..definition.catalogue import TESTS, has_bundled_client
+from ..definition.recorded_walk import WalkRecord
 from ..diagnosis.servers import with_contacts
 from ..runner.main_loop import EventRecorder, drive, live_checker_for
 from ..runner.operation_times import narrowed
@@ -43,12 +43,13 @@ class Timing:
         requested: When each operation was assigned to its client, if the history has the clients' own times.
         first_final: The number of the first final request.
         first_final_write: The number of the first liveness probe after the final requests.
-        chosen: The faults that a crash-point or churn run chose, or all faults of a run with thread suspension.
+        chosen: The faults that a crash-point run or a walk chose, or all faults of a run with thread suspension.
         timeouts: The timeout of each operation that has its own, if it exceeded that or the test's.
         undone_at: When the runner ended each fault, by unit.
         aimed_at: The servers that each fault targeted, by unit.
         pauses: The pause of each slow transaction, by operation.
-        steps: The steps that a walk has begun.
+        walk: What a walk has done.
+        first_start: The time that the servers needed for their first start.
     """
 
     due_at: Mapping[int, int] = field(default_factory=dict)
@@ -61,7 +62,8 @@ class Timing:
     aimed_at: Mapping[int, tuple[str, ...]] = field(default_factory=dict)
     affected_messages: Sequence[AffectedMessage] = ()
     pauses: Mapping[int, int] = field(default_factory=dict)
-    steps: tuple[StepRecord, ...] = ()
+    walk: WalkRecord | None = None
+    first_start: int = 0
 
     def lasted(self, effect: Effect, end: int) -> int:
         """Return the `Fault.lasts` that reproduces an effect. A fault that never ended lasts until `end`."""
@@ -144,7 +146,7 @@ def execute_test(
         finished = FinishedRun(history, summary, reported_faults, recorded, ending.interrupted, ending.is_overloaded)
         if test.workload == TESTS:  # The operations are an application's own test programs.
             finished = with_failed_programs(finished)
-        timing = _timing_of(finished, events.events, chosen_faults)
+        timing = _timing_of(finished, events.events, chosen_faults, runtime.first_start)
         warnings = (
             *warnings_of(test, system, finished, live_checker, has_monitors),
             *lints(history, trust_outcomes=has_bundled_client(test.system, system), paused=timing.pauses),
@@ -152,7 +154,9 @@ def execute_test(
     return ExecutedRun(finished, events.events, warnings, live_checker, timing)
 
 
-def _timing_of(finished: FinishedRun, events: Sequence[Event], chosen_faults: tuple[Fault, ...]) -> Timing:
+def _timing_of(
+    finished: FinishedRun, events: Sequence[Event], chosen_faults: tuple[Fault, ...], first_start: int
+) -> Timing:
     summary = finished.summary
     requested_at = {}
     if finished.runtime.spans:
@@ -168,7 +172,8 @@ def _timing_of(finished: FinishedRun, events: Sequence[Event], chosen_faults: tu
         aimed_at={unit.fault.unit: unit.nodes or unit.chosen for unit in summary.units},
         affected_messages=finished.runtime.affected_messages,
         pauses={event.operation: event.pause for event in events if isinstance(event, SlowInvocation)},
-        steps=summary.steps,
+        walk=summary.walk,
+        first_start=first_start,
     )
 
 
@@ -181,7 +186,7 @@ def _faults_of(
     planned_units = {fault.unit for fault in plan.faults}
     # Thread suspensions are chosen during the run, so they are the started faults that the plan lacks.
     stalls = tuple(fault for fault in started if fault.unit not in planned_units) if plan.stalls else ()
-    if plan.chooses_faults:  # crash-point injection, quorum churn or a walk
+    if plan.chooses_faults:  # crash-point injection or a walk
         return started + stalls, started
     reported = started if prepared.workload.script else _reached_faults(prepared, summary, interrupted)
     chosen = plan.faults + stalls if stalls else ()

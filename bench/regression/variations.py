@@ -46,11 +46,13 @@ class Counts(NamedTuple):
 
     shrunk: int
     unshrunk: int
-    dense: int
+    walks: int
 
 
-PYTHON_COUNTS: Final = Counts(shrunk=128, unshrunk=24, dense=3)
-EXTERNAL_COUNTS: Final = Counts(shrunk=16, unshrunk=6, dense=0)
+PYTHON_COUNTS: Final = Counts(shrunk=128, unshrunk=24, walks=48)
+EXTERNAL_COUNTS: Final = Counts(shrunk=16, unshrunk=6, walks=12)
+WALK_SEARCHES: Final = 3
+"""The number of other seeds for a test that stands for all the walks of its seed."""
 FIRST_SEED: Final = 2_000_000
 """Far from the seeds of searches."""
 SCALES: Final = (0.7, 2.0)
@@ -115,12 +117,12 @@ def variations(test: Test, plan: Plan | None = None) -> Iterator[Test]:
         yield from shrunk_variations(test, counts.shrunk)
         return
     if repeats_walk(test):
-        yield as_new_walks(test)
-    is_dense = repeats_walk(test) or stands_for_walks(test)
-    seed_count = counts.dense if is_dense else counts.unshrunk
+        yield (test := as_new_walks(test))
+    is_walk = stands_for_walks(test) or (test.plan is not None and test.plan.has_walk)
+    seed_count = WALK_SEARCHES if stands_for_walks(test) else counts.walks if is_walk else counts.unshrunk
     for seed in range(FIRST_SEED, FIRST_SEED + seed_count):
         # Every second run keeps the recorded faults. The others draw their own, unless the test lists them.
-        keeps_faults = seed % 2 == 0 and not (is_dense or test.schedule)
+        keeps_faults = seed % 2 == 0 and not (is_walk or test.schedule)
         yield variation(replace(test, plan=plan) if keeps_faults else _in_full(test), seed)
 
 

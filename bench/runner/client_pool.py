@@ -11,11 +11,11 @@ change it: `clients.timeout` shortens it, and takes precedence over `patient-cli
 from collections.abc import Callable, Sequence
 
 from msgspec import Struct
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
 from splitbrain.checkers.stats import timeout_error
 from splitbrain.errors import ContractError, HistoryError, SplitbrainError
-from splitbrain.histories.event import Completion, Invocation, with_pause
+from splitbrain.histories.event import Completion, DirectInvocation, Invocation, with_pause
 from splitbrain.histories.journal import Journal
 from splitbrain.histories.operation import Outcome, Value
 from splitbrain.histories.value import to_key, to_value
@@ -134,7 +134,7 @@ class ClientPool:
             self._record(op)
         except HistoryError as problem:
             raise ContractError(f"workload {self._workload_name} asked for {op.f}: {problem}") from None
-        self._outbox.append(Invoke(thread, op))
+        self._outbox.append(Invoke(thread, DirectInvocation(**asdict(op)) if request.direct and not op.pause else op))
         self.call_workload(phase.generator.update, Update(thread, op))
 
     def respond(self, response: Completed, now: int) -> None:

@@ -21,7 +21,6 @@ from splitbrain.nemesis.injection.thread_suspender import ThreadSuspender, plann
 from splitbrain.nemesis.pacing import FaultPacer
 from splitbrain.nemesis.plan import Plan
 from splitbrain.nemesis.planning.outages import OUTAGE_LIMIT_FACTOR
-from splitbrain.nemesis.search_tuning import HOT_INTERVAL_NS
 from splitbrain.systems.random_streams import stream
 from splitbrain.systems.system import DEFAULT_LIVENESS_NS, System
 from splitbrain.systems.traits import has_verified_declaration, serves_during_faults
@@ -30,7 +29,7 @@ from ..definition.catalogue import is_users
 from ..definition.generators import Generator, Limit, Stagger, TimeLimit, Timetable
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload
-from ..runtimes.actions import Action, Arm, CountPackets, Inject, TrackCrashPoints, Undo
+from ..runtimes.actions import Action, Arm, Inject, TrackCrashPoints, Undo, WatchMoments
 from ..runtimes.registry import kind_of
 from .controllers.interface import FaultController
 from .controllers.outage import OutageController, OutageRequests
@@ -39,7 +38,6 @@ from .controllers.scenario import ScenarioController
 from .plan_kind import plan_kind
 from .prepared_run import deploy
 from .requests.backoff import Backoff
-from .requests.hot_key import HotKeyRequests
 from .requests.key_guard import FreeKeys, GuardReads, KeyGuard
 from .requests.pending_reads import PendingReads
 from .requests.read_only import OnlyReads, reads_of
@@ -70,8 +68,8 @@ def build_fault_phase(
 
     # Case 1: a search strategy chooses the faults and the requests during the run.
     if steering is not None:
-        if steering.packets is not None:
-            observers.append(CountPackets(steering.packets))
+        if steering.moments is not None:
+            observers.append(WatchMoments(steering.moments))
         phase = FaultPhase(plan, steering.controller, PlanClock(outages, None), observers, guard)
         return phase, steering.controller if guard is None else GuardReads(guard, steering.controller)
 
@@ -80,20 +78,7 @@ def build_fault_phase(
         controller = _scenario_controller(test, system, workload, calls, plan)
         return FaultPhase(plan, controller, PlanClock(outages, None)), Limit(test.operations, controller)
 
-    # Case 3: a hot key. An upgrade takes an unknown time, so requests are counted from the start of the last fault.
-    if plan.hot_operations:
-        phase = FaultPhase(plan, outages, PlanClock(outages, None), observers)
-        random = stream(test.seed, "workload", "pace")
-        hot_key = HotKeyRequests(
-            reads_of(workload, calls),
-            plain_writes(calls),
-            random,
-            plan.hot_operations,
-            lambda: len(phase.units) == len(plan.faults),
-        )
-        return phase, TimeLimit(outline.time, Backoff(Stagger(HOT_INTERVAL_NS, random, hot_key)))
-
-    # Case 4: the faults follow the schedule, and the clients follow the workload.
+    # Case 3: the faults follow the schedule, and the clients follow the workload.
     requests = calls.faults
     last_outage_with_writes = outline.writes_until
     if last_outage_with_writes and (reads := reads_of(workload, calls)):

@@ -1,14 +1,14 @@
 """The interface through which the runner executes each search strategy's plan, and the table of implementations.
 
-The stored strategy names are "aimed" (crash-point injection), "walk" (quorum churn), "stall" (thread suspension),
-"hot" (a hot key), "narrow" and "combined" (walks), and "drawn" (random faults).
+The stored strategy names are "aimed" (crash-point injection), "walk", "stall" (thread suspension) and "drawn" (random
+faults).
 """
 
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from splitbrain.nemesis.fault import Effect
-from splitbrain.nemesis.injection.packet_count import PacketCount
+from splitbrain.nemesis.injection.moments import Moments
 from splitbrain.nemesis.injection.point_selector import PointSelector
 from splitbrain.nemesis.plan import Plan
 from splitbrain.reports.metrics.search_cost import RunKind
@@ -20,21 +20,10 @@ from ..definition.workload import Calls, Workload
 from .controllers.stepped import SteppedController
 lazy from .prepared_run import PreparedRun
 
-
-class Entry(NamedTuple):
-    """`field` is the field of `Plan` with the strategy's parameters. A plan sets at most one of these fields."""
-
-    field: str
-    import_path: str
-
-
-PLAN_KINDS: Final[dict[RunKind, Entry]] = {
-    "aimed": Entry("aim", "splitbrain.bench.runner.crash_points.plan:CrashPointPlan"),
-    "walk": Entry("walk", "splitbrain.bench.runner.churn.plan:ChurnPlan"),
-    "stall": Entry("stalls", "splitbrain.bench.runner.suspension_plan:StallPlan"),
-    "hot": Entry("hot_operations", "splitbrain.bench.runner.hot_key_plan:HotKeyPlan"),
-    "narrow": Entry("narrow", "splitbrain.bench.runner.walks.plan:WalkPlan"),
-    "combined": Entry("combined", "splitbrain.bench.runner.walks.plan:WalkPlan"),
+PLAN_KINDS: Final[dict[RunKind, str]] = {
+    "aimed": "splitbrain.bench.runner.crash_points.plan:CrashPointPlan",
+    "walk": "splitbrain.bench.walks.plan:WalkPlan",
+    "stall": "splitbrain.bench.runner.suspension_plan:StallPlan",
 }
 """The classes are loaded late, because a run with random faults needs none."""
 
@@ -44,7 +33,7 @@ class Steering(NamedTuple):
 
     controller: SteppedController
     selector: PointSelector | None = None
-    packets: PacketCount | None = None
+    moments: Moments | None = None
 
 
 class PlanKind:
@@ -71,11 +60,10 @@ class PlanKind:
 
 def plan_kind(plan: Plan) -> PlanKind:
     name = strategy_name(plan)
-    return resolve(PLAN_KINDS[name].import_path)() if name in PLAN_KINDS else PlanKind()
+    return resolve(PLAN_KINDS[name])() if name in PLAN_KINDS else PlanKind()
 
 
 def strategy_name(plan: Plan | None) -> RunKind:
-    for name, (field, _) in PLAN_KINDS.items():
-        if getattr(plan, field, None):
-            return name
-    return "drawn"
+    if plan is None or not (plan.stalls or plan.chooses_faults):
+        return "drawn"
+    return "stall" if plan.stalls else "aimed" if plan.aim else "walk"

@@ -49,9 +49,7 @@ def command(test: Test) -> str:
         or test.requests
         or (test.schedule and not is_schedule_file(test.faults))
     ):
-        step_class = f", {type(test.plan.steps[0]).__name__}" if test.plan and test.plan.steps else ""
-        plan_imports = f"from splitbrain import Aim, Outline, Plan, Scene, Stalls{step_class}; " if test.plan else ""
-        return f"from splitbrain import *; {plan_imports}run({test!r})"
+        return f"from splitbrain import *; run({test!r})"
     # If the project's configured defaults would change the test, `--isolated` ignores them.
     isolated = (ISOLATED,) if test.probe is None and changes_tests() else ()
     if implied := runtime_kind_for(test).implied_options:  # Only a running cluster has any.
@@ -225,8 +223,6 @@ def parameter_rows(test: Test, servers: int) -> tuple[tuple[str, str], ...]:
 def _describe_workload(test: Test) -> str:
     clients = pluralize(test.clients, "client")
     keys = pluralize(test.keys, "key")
-    if test.plan is not None and test.plan.hot_operations:
-        return f"{test.workload}, {clients}, {pluralize(test.plan.hot_operations, 'operation')} on a hot key"
     if test.plan is not None and test.plan.chooses_faults:
         return f"{test.workload}, {clients} on {keys}"
     return f"{test.workload}, {clients}, {_describe_load(test)} on {keys}"

@@ -13,7 +13,6 @@ from splitbrain.checkers.advice.lints import nothing_acknowledged
 from splitbrain.checkers.stats import ERRORS_PREFIX, errors_suffix, frequent_errors
 from splitbrain.checkers.verdict import Validity
 from splitbrain.reports.formatting.clients import client_names, with_client_names
-from splitbrain.reports.metrics.churn import describe_fault_sequence
 from splitbrain.reports.metrics.crash_points import describe_locations, last_faults_at_points
 from splitbrain.reports.metrics.suspension import stall_before_crash
 from splitbrain.reports.model.failure import IGNORED_PREFIX
@@ -121,7 +120,6 @@ def record_of(
         ),
         objection=(objection.grade, objection.sentence) if objection else None,
         assertions=run.runtime.assertions,
-        place=describe_fault_sequence(summary.changes) if has_failed else "",
         unserved_majority=outage.servers if outage else (),
         cut_short=bool(run.interrupted),
         doubts=tuple(_doubts(run, decision, interrupted, checked)),

@@ -20,6 +20,8 @@ fault that lasts until a failover. An *overdue* operation has outlived its timeo
 from math import ceil
 from typing import Final
 
+from msgspec.structs import replace
+
 from splitbrain.errors import ContractError
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.journal import Journal
@@ -56,7 +58,6 @@ from ..runtimes.actions import (
     Undo,
     Undone,
 )
-from .churn.controller import ChurnController
 from .client_pool import ClientPool
 from .controllers.plan_clock import NEVER
 from .controllers.stepped import SteppedController
@@ -84,6 +85,7 @@ class Runner:
 
     def __init__(self, test: Test, system: System, workload: Workload, plan: Plan, journal: Journal) -> None:
         self._threads = tuple(range(test.clients))
+        self._repeats_walk = bool(plan.hint)
         self._workload_name = test.workload
         self.script = workload.script  # A lab case. It calls `invoke` and `end` instead of `next`.
         calls = workload.calls_of(test)
@@ -103,8 +105,10 @@ class Runner:
         self._extended_timeouts = ExtendedTimeouts()
         self._faults, requests = build_fault_phase(test, system, workload, calls, plan)
         recovery_calls = with_spare_key(calls, test, system)
+        controller = self._faults.controller
+        closing = controller.closing if isinstance(controller, SteppedController) else ()
         self._recovery = Recovery(
-            test,
+            replace(test, requests=closing) if closing else test,
             system,
             workload,
             recovery_calls,
@@ -129,7 +133,7 @@ class Runner:
         self._first_final_write: int | None = None
         self._exchanges: list[Exchange] = []  # the raw requests and responses of a `store()`
         self._warm_up = None
-        if system.database is not None:
+        if system.database is not None and not closing:  # A walk waits for service itself, and records that too.
             self._warm_up = warm_up(test, system, workload, calls, self._recovery.promised, self._exchanges)
         if self._warm_up is not None:
             self._phases.insert(0, Phase(PhaseName.WARM_UP, self._warm_up, self._warm_up.deadline))
@@ -257,8 +261,8 @@ class Runner:
             first_final_write=self._first_final_write,
             exchanges=self._exchanges,
             timeouts=self._pool.request_timeouts,
-            changes=controller.reported_changes if isinstance(controller, ChurnController) else (),
-            steps=controller.step_records if isinstance(controller, SteppedController) else (),
+            walk=controller.walk_record if isinstance(controller, SteppedController) else None,
+            repeats_walk=self._repeats_walk,
             due_at=self._faults.due_at,
             undone_at=self._undone_at,
             unreached_faults=self._faults.unreached_faults,

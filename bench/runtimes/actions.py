@@ -9,7 +9,7 @@ from msgspec import Struct
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Outcome, Value
 from splitbrain.nemesis.fault import Fault, Unit
-from splitbrain.nemesis.injection.packet_count import PacketCount
+from splitbrain.nemesis.injection.moments import Moments
 from splitbrain.nemesis.injection.point_selector import PointSelector
 from splitbrain.nemesis.injection.thread_suspender import ThreadSuspender
 from splitbrain.reports.model.origin import Origin
@@ -51,10 +51,10 @@ class TrackCrashPoints(Struct, frozen=True):
     thread_suspender: ThreadSuspender | None = None
 
 
-class CountPackets(Struct, frozen=True):
-    """Pass packets between servers to `count`. The runtime reports `PacketArrived` when one completes it."""
+class WatchMoments(Struct, frozen=True):
+    """Report the servers' traffic to `moments`. The runtime reports `MomentCame` when that wakes the walker."""
 
-    count: PacketCount
+    moments: Moments
 
 
 class Undo(Struct, frozen=True):
@@ -67,7 +67,7 @@ class Heal(Struct, frozen=True):
     """End all faults, disarm all triggers, and restore all but crashed servers. The runtime reports `Healed`."""
 
 
-type Action = Invoke | Discard | Arm | Inject | TrackCrashPoints | CountPackets | Undo | Heal
+type Action = Invoke | Discard | Arm | Inject | TrackCrashPoints | WatchMoments | Undo | Heal
 
 
 class Completed(Struct, frozen=True):
@@ -106,8 +106,8 @@ class FaultsOver(Struct, frozen=True):
     """The runtime will inject no more faults, so the fault phase ends early."""
 
 
-class PacketArrived(Struct, frozen=True):
-    """The packet that a `CountPackets` action waits for has arrived, or a server has announced its role."""
+class MomentCame(Struct, frozen=True):
+    """Something that a walk waits for has happened."""
 
 
 class Healed(Struct, frozen=True):
@@ -151,16 +151,7 @@ class InvariantBroken(Struct, frozen=True):
 
 
 type RuntimeEvent = (
-    Completed
-    | Injected
-    | Undone
-    | FailedOver
-    | FaultsOver
-    | PacketArrived
-    | Healed
-    | HostLost
-    | Crashed
-    | InvariantBroken
+    Completed | Injected | Undone | FailedOver | FaultsOver | MomentCame | Healed | HostLost | Crashed | InvariantBroken
 )
 
 

@@ -7,11 +7,11 @@ from splitbrain.histories.event import Invocation
 from splitbrain.nemesis.fault import Effect
 from splitbrain.nemesis.injection.injector import FaultInjector
 from splitbrain.nemesis.injection.interface import Injector
-from splitbrain.nemesis.injection.packet_count import PacketCount
+from splitbrain.nemesis.injection.moments import Moments
 from splitbrain.nemesis.injection.point_selector import PointSelector
 from splitbrain.nemesis.injection.thread_suspender import ThreadSuspender
 
-from .actions import Action, Arm, CountPackets, Crashed, Discard, Heal, Inject, Invoke, TrackCrashPoints, Undo
+from .actions import Action, Arm, Crashed, Discard, Heal, Inject, Invoke, TrackCrashPoints, Undo, WatchMoments
 from .activity import Activity
 from .assertions.collector import Collector
 lazy from .crashes.watcher import LogWatcher
@@ -73,8 +73,8 @@ class BaseRuntime[AnyInjector: Injector]:
                 self._injector.arm(fault)
             case TrackCrashPoints(selector, suspender):
                 self._track_crash_points(selector, suspender)
-            case CountPackets(count):
-                self._listen(count)
+            case WatchMoments(moments):
+                self._listen(moments)
             case Undo(unit):
                 self._injector.undo(unit)
             case Heal():
@@ -90,9 +90,9 @@ class BaseRuntime[AnyInjector: Injector]:
         assert isinstance(self._injector, FaultInjector)
         self._injector.watch_points(selector, suspender)
 
-    def _listen(self, count: PacketCount) -> None:
-        """Pass the packets between servers to `count`, and report `PacketArrived` when it reaches its target."""
-        raise NotImplementedError("only simulated runtimes count packets")
+    def _listen(self, moments: Moments) -> None:
+        """Handle `WatchMoments`."""
+        raise NotImplementedError("only simulated runtimes have moments")
 
     def _heal(self) -> None:
         """End all faults. The runtime reports `Healed` once the restarted servers are ready."""

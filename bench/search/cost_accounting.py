@@ -1,7 +1,7 @@
 """Counts the work of each search strategy, and picks the one that is furthest behind its share.
 
-For example, random faults have a share of 1 and quorum churn a share of 2. If they have cost 1,000 and 1,600 operations
-so far, their work per share is 1,000 and 800, so churn runs next.
+For example, random faults have a share of 1 and walks a share of 2. If they have cost 1,000 and 1,600 operations
+so far, their work per share is 1,000 and 800, so a walk runs next.
 """
 
 from collections import Counter
@@ -42,16 +42,17 @@ class WorkLedger:
         position: SearchPosition,
         *,
         owns_files: bool,
+        has_failovers: bool,
     ) -> None:
         self.stalls = stalls  # the suspension points tried so far
-        self.pairs = Counter(position.pairs)  # the steps with each pair of an activity and a fault
+        self.first_start = 0  # the shortest known time that the servers need to start
         self.runs: Counter[RunKind] = Counter()
         self.avoided: set[str] = set()
         """The strategies and sizes that do not suit the system."""
-        self.churn_failures: set[str] = set()  # the keys of the failures that need no further localization
         self.kinds = tuple(shares)
         self.has_replacement = False
         self._shares = shares
+        self._has_failovers = has_failovers
         self._tried_sites = {*tried}
         self._point_weight = 1 if owns_files else search_tuning.APPLICATION_CRASH_POINT_COST
         """The cost factor of crash-point and suspension runs. It makes them rare for an application, whose files mostly
@@ -75,11 +76,9 @@ class WorkLedger:
         self.has_replacement |= is_replacement
         self._work["drawn" if is_replacement else kind] += work * penalty
         self._tried_sites.update(coverage.tried)
-        self.pairs.update(coverage.pairs + coverage.missed_pairs)
+        self.first_start = min(filter(None, (self.first_start, coverage.first_start)), default=0)
         if coverage.stalled:
             self.stalls.add(coverage)
-        if kind in ("walk", "narrow", "combined") and coverage.unplaced:  # `unplaced` is the key of the run's failure.
-            self.churn_failures.add(coverage.unplaced)
         if self.runs["aimed"] and not self.has_sites and self.runs.total() >= search_tuning.MAX_RUNS_WITHOUT_SITES:
             self.avoided.add("aimed")
 
@@ -101,13 +100,9 @@ class WorkLedger:
 
         kinds: list[RunKind] = [kind for kind in self.kinds if kind not in self.avoided]
         # Without failovers, crash-point runs take turns with random runs and walks while new points remain.
-        takes_turns = (
-            kinds[:2] == ["aimed", "drawn"]
-            and {"walk", "narrow"}.isdisjoint(kinds)
-            and self._point_weight == 1
-            and not self._is_exhausted
-        )
-        if takes_turns and started_runs["aimed"] <= started_runs["drawn"] + started_runs.get("combined", 0):
+        takes_turns = {"aimed", "drawn"} <= {*kinds} and self._point_weight == 1
+        takes_turns &= not (self._has_failovers or self._is_exhausted)
+        if takes_turns and started_runs["aimed"] <= started_runs["drawn"] + started_runs.get("walk", 0):
             # Tiny random-fault runs would use up the user's --seeds.
             return "aimed"
         return min(kinds, key=work) if kinds else "drawn"

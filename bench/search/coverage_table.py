@@ -36,13 +36,11 @@ class SearchPosition(msgspec.Struct, frozen=True, omit_defaults=True):
     Attributes:
         turns: The number of runs of each strategy, which selects its next variant (rotation.py).
         leads: How far each strategy is ahead of its share of the work (cost_accounting.py).
-        pairs: The number of steps that were planned for each pair of an activity and a fault.
         settled: The features that a run was planned to have, or that do not suit the system (features.py).
     """
 
     turns: dict[str, int] = {}
     leads: dict[str, int] = {}
-    pairs: dict[str, int] = {}
     settled: tuple[str, ...] = ()
 
 

@@ -26,7 +26,7 @@ SIZES: Final = ("rate", "servers", "clients")
 
 
 def disabled_strategy_notes(test: Test) -> list[str]:
-    """Return notes such as: --time disables quorum churn and dense walks."""
+    """Return notes such as: --time disables walks."""
     if test.plan or test.requests or test.remote is not None or runtime_kind_for(test).fault_planner:
         return []
     options = _defaults_by_option(test)

@@ -2,12 +2,11 @@
 
 A run's variant (rotation.py) names one of these rules, and its seed determines the values:
 
-    any       every third seed has the defaults, and the others draw from the whole range
-    default   no knob changes
-    low       all knobs are low, because a short run reaches no higher threshold
-    lowest    lower still, so that a few writes cause a compaction
-    odd low   only the first, third and so on, because one low knob can hide the bugs of another
-    even low  only the others. For example, small batches matter only while no snapshot has replaced the log.
+    any          every third seed has the defaults, and the others draw from the whole range
+    default      no knob changes
+    low          all knobs are low, because a short run reaches no higher threshold
+    mostly low   each knob is low, lower still, or has its default, because one low knob can hide the bugs of another.
+                 For example, small batches matter only while no snapshot has replaced the log.
 """
 
 from collections.abc import Collection, Iterable, Mapping
@@ -42,12 +41,11 @@ def draw_knobs(knobs: Mapping[str, Knob], seed: int, rule: KnobRule = "any") -> 
     """Return the values of a run that differ from the defaults."""
     if not knobs or rule == "default" or (rule == "any" and _uses_defaults(seed)):
         return {}
-    names = [*knobs]
-    if rule in ("odd low", "even low"):
-        names = names[::2] if rule == "odd low" else names[1::2]
-    part = {"any": 1, "lowest": LOW_PART / 2}.get(rule, LOW_PART)
-    # Each knob has its own stream, so that setting or adding one does not change the others.
-    values = {name: _draw(knobs[name], stream(seed, "knobs", name), part) for name in names}
+    values = {}
+    for name, knob in knobs.items():
+        random = stream(seed, "knobs", name)  # Setting or adding a knob does not change the others.
+        part = {"any": 1, "low": LOW_PART}.get(rule) or random.choice((0, LOW_PART, LOW_PART / 2, LOW_PART / 4))
+        values[name] = _draw(knob, random, part) if part else knob.default
     return {name: value for name, value in values.items() if value != knobs[name].default}
 
 

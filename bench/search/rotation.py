@@ -3,20 +3,18 @@
 A search of external servers may end after a dozen runs, so it leaves nothing to chance: it makes each of its `first`
 runs once. Then it samples. The strategy that is furthest behind its share runs next, and takes its variants in turn.
 
-Strategies have their stored names: `aimed` (crash points), `drawn` (random faults), `walk` (quorum churn), `dense`
-(dense walks), `combined` and `narrow` (walks), `stall` (thread suspension) and `hot` (a hot key). A strategy or setting
-that does not apply is skipped.
+Strategies have their stored names: `walk`, `aimed` (crash points), `drawn` (random faults) and `stall` (thread
+suspension). A strategy or setting that does not apply is skipped.
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final, Literal
 
 from splitbrain.reports.metrics.search_cost import RunKind
 
-KnobRule = Literal["any", "default", "low", "lowest", "odd low", "even low"]
+KnobRule = Literal["any", "default", "low", "mostly low"]
 """How a run sets the system's knobs (knob_choice.py)."""
-ThemeName = Literal["failovers", "diverged logs", "recoveries", "competing leaders"]
 
 
 @dataclass(frozen=True)
@@ -30,12 +28,6 @@ class Variant:
     """They cost more, but reach compactions and file rotation."""
     is_brief: bool = False
     """Whether a crash-point run only restarts a server a few times."""
-    triggers: bool = False
-    """Whether the churn steps of external programs wait for elections and commits, instead of counting packets."""
-    diverges: bool = False
-    """Whether their isolated servers always get writes, and the majority only few, so that logs keep diverging."""
-    theme: ThemeName = "failovers"
-    """The theme of a narrow walk (bench/dense/themes.py)."""
     servers: int = 0
     """The cluster size, or 0 for the test's. Some bugs need two absent servers, but most show sooner with three."""
 
@@ -43,7 +35,8 @@ class Variant:
 RANDOM: Final = Variant("drawn")
 RANDOM_APPENDS: Final = Variant("drawn", appends=True)
 RANDOM_LOW_KNOBS: Final = Variant("drawn", knobs="low")
-HOT_KEY: Final = Variant("hot")
+WALK: Final = Variant("walk", knobs="mostly low", appends=True)
+"""A short walk reaches no high threshold. The walks of Python code draw their own knobs."""
 BRIEF_LARGE_VALUES: Final = Variant("aimed", knobs="default", large_values=True, is_brief=True)
 
 
@@ -83,35 +76,18 @@ class Rotation:
 
 STORES: Final = Rotation(
     first=(
+        *[WALK] * 12,
         Variant("aimed"),
-        Variant("combined", knobs="lowest", appends=True),
-        Variant("narrow", knobs="even low", appends=True),
-        Variant("combined", knobs="default", appends=True),
-        Variant("aimed", knobs="low"),
-        Variant("narrow", knobs="odd low", appends=True, theme="recoveries"),
-        Variant("combined", knobs="odd low", appends=True),
         Variant("stall"),  # If the servers have one thread, random faults replace it, and count as the run below.
-        Variant("narrow", knobs="default", appends=True, theme="competing leaders"),
-        HOT_KEY,
-        BRIEF_LARGE_VALUES,
         Variant("drawn", knobs="default"),
-        Variant("narrow", knobs="default", appends=True, theme="diverged logs"),
-        Variant("combined", knobs="lowest", appends=True),
-        Variant("combined", knobs="even low", appends=True),
-        Variant("narrow", knobs="even low", appends=True, theme="recoveries"),
-        Variant("narrow", appends=True, servers=5),
+        replace(WALK, appends=False),
+        replace(WALK, servers=5),
+        Variant("aimed", knobs="low"),
+        BRIEF_LARGE_VALUES,
     ),
-    later=(
-        Variant("combined", knobs="low"),
-        Variant("narrow", knobs="default"),
-        Variant("combined", appends=True, servers=5),
-        Variant("aimed", appends=True),
-        Variant("aimed", large_values=True),
-        RANDOM_APPENDS,
-        RANDOM,
-    ),
-    # Most storage bugs show in the first few runs, but other bugs take hundreds of steps.
-    shares={"aimed": 1, "drawn": 1, "combined": 4, "narrow": 3, "stall": 1.5, "hot": 0.25},
+    later=(Variant("aimed", appends=True), Variant("aimed", large_values=True), RANDOM_APPENDS, RANDOM),
+    # Most storage bugs show in the first few crash-point runs, but other bugs take hundreds of steps.
+    shares={"walk": 8, "aimed": 1, "drawn": 1, "stall": 1.5},
 )
 """External stores that fail over."""
 
@@ -120,45 +96,15 @@ STORES_WITHOUT_FAILOVER: Final = Rotation(
         Variant("aimed"),
         Variant("stall"),
         Variant("aimed", knobs="low"),
-        Variant("combined", knobs="lowest", appends=True),
+        WALK,
         Variant("drawn", knobs="default"),
-        HOT_KEY,
         BRIEF_LARGE_VALUES,
         Variant("aimed", appends=True),
     ),
-    later=(Variant("aimed", large_values=True), Variant("combined", appends=True), RANDOM_APPENDS, RANDOM),
-    shares={"aimed": 1, "drawn": 1, "combined": 1, "stall": 1.5, "hot": 0.25},
+    later=(Variant("aimed", large_values=True), replace(WALK, appends=False), RANDOM_APPENDS, RANDOM),
+    shares={"walk": 1.25, "aimed": 1, "drawn": 1, "stall": 1.5},
 )
 """Single servers and leaderless stores. Most of their bugs are at crash points."""
-
-STORES_WITHOUT_WALKS: Final = Rotation(
-    first=(
-        Variant("aimed"),
-        Variant("walk", knobs="low", appends=True),
-        Variant("stall"),  # If the servers have one thread, random faults replace it, and count as the run below.
-        Variant("walk", knobs="odd low", triggers=True),
-        Variant("aimed", knobs="low"),
-        Variant("drawn", knobs="default"),
-        HOT_KEY,
-        Variant("walk", knobs="even low", appends=True, diverges=True),
-        BRIEF_LARGE_VALUES,
-        Variant("walk", knobs="odd low", appends=True, diverges=True),
-        Variant("walk", knobs="even low", appends=True, triggers=True),
-        Variant("walk", knobs="default", diverges=True),
-        Variant("walk", appends=True, servers=5),
-        Variant("aimed", appends=True),
-    ),
-    later=(
-        Variant("walk", knobs="default"),
-        Variant("walk", appends=True),
-        Variant("walk", triggers=True, servers=5),
-        Variant("aimed", large_values=True),
-        RANDOM_APPENDS,
-        RANDOM,
-    ),
-    shares={"aimed": 1, "drawn": 1, "walk": 6, "stall": 1.5, "hot": 0.25},
-)
-"""Maelstrom programs, and stores during an upgrade."""
 
 APPLICATIONS: Final = Rotation(
     later=(RANDOM, RANDOM_LOW_KNOBS, RANDOM, Variant("aimed"), Variant("aimed"), Variant("aimed", large_values=True)),
@@ -168,9 +114,8 @@ APPLICATIONS: Final = Rotation(
 
 LABS: Final = Rotation(
     later=(
-        *[Variant("walk")] * 4,
-        Variant("walk", knobs="low"),
-        Variant("walk", servers=5),
+        *[WALK] * 5,
+        replace(WALK, servers=5),
         Variant("aimed"),
         Variant("aimed"),
         Variant("aimed", large_values=True),
@@ -181,26 +126,19 @@ LABS: Final = Rotation(
 
 NODES: Final = Rotation(
     # Random faults find shallow bugs within a second, and a seed alone reproduces them.
-    opening=(*[RANDOM] * 7, RANDOM_LOW_KNOBS, RANDOM_APPENDS, HOT_KEY, *[RANDOM] * 10),
-    first=(Variant("walk", appends=True, servers=3), Variant("dense", servers=3), Variant("combined", appends=True)),
+    opening=(*[RANDOM] * 7, RANDOM_LOW_KNOBS, RANDOM_APPENDS, *[RANDOM] * 11),
+    first=(replace(WALK, servers=3),),
     later=(
-        Variant("walk", appends=True, servers=5),
-        Variant("walk", servers=3),
-        Variant("walk", appends=True, servers=4),
-        Variant("dense", appends=True, servers=5),
-        Variant("dense", appends=True, servers=3),
-        Variant("dense", appends=True, servers=3),
-        Variant("dense", servers=5),
-        Variant("dense", appends=True, servers=3),
-        Variant("dense", appends=True, servers=4),
-        Variant("drawn", appends=True, servers=5),
-        Variant("drawn", appends=True, servers=5),
-        Variant("drawn", servers=5),
-        Variant("combined", knobs="low", appends=True),
-        Variant("combined"),
+        replace(WALK, servers=3, appends=False),
+        replace(WALK, servers=5),
+        *[replace(WALK, servers=3)] * 2,
+        replace(WALK, servers=5, appends=False),
+        replace(WALK, servers=4),
+        *[replace(RANDOM_APPENDS, servers=5)] * 2,
+        replace(RANDOM, servers=5),
     ),
-    shares={"drawn": 1, "walk": 2, "dense": 24, "combined": 1},
+    shares={"drawn": 1, "walk": 24},
     # Their number is odd, because planned runs may take all even numbers.
-    independent=(*[RANDOM, RANDOM_APPENDS, RANDOM_APPENDS] * 4, RANDOM_LOW_KNOBS, RANDOM_APPENDS, HOT_KEY),
+    independent=(*[RANDOM, RANDOM_APPENDS, RANDOM_APPENDS] * 4, RANDOM_LOW_KNOBS),
 )
 """Python nodes and asyncio services, and all systems in real mode."""

@@ -27,23 +27,21 @@ from splitbrain.reports.metrics.search_cost import RunKind, SearchCost
 
 from ..definition.test import Test
 from ..runner.preparation import resolve
+from ..walks.abilities import abilities_of
 from . import rotation, sizes
-from .churn.planning import is_store, supports_churn
 from .cost_accounting import WorkLedger
 from .coverage_table import CoverageTable, SearchPosition
 from .crash_points.planning import is_traced
 from .rotation import RANDOM, Rotation, Variant
 from .search_strategy import PlannedRun, SearchState
 from .strategies import STRATEGIES
-from .walks.grammar import supports_walks
+from .walks import is_store
 
 
 def kinds_of(test: Test) -> tuple[RunKind, ...]:
     """Return the strategies that apply to a test."""
     schedule = rotation_of(test)
-    scheduled = {kind for kind, share in schedule.shares.items() if share}
-    scheduled.update(variant.kind for variant in schedule.independent)
-    return tuple(kind for kind in STRATEGIES if kind in scheduled and STRATEGIES[kind].applies(test))
+    return tuple(kind for kind in STRATEGIES if schedule.shares.get(kind) and STRATEGIES[kind].applies(test))
 
 
 def rotation_of(test: Test) -> Rotation:
@@ -55,10 +53,8 @@ def rotation_of(test: Test) -> Rotation:
         schedule = rotation.LABS
     elif not is_store(test):
         schedule = rotation.APPLICATIONS
-    elif not supports_walks(test):
-        schedule = rotation.STORES_WITHOUT_WALKS
     else:
-        schedule = rotation.STORES if supports_churn(test) else rotation.STORES_WITHOUT_FAILOVER
+        schedule = rotation.STORES if _has_failovers(test) else rotation.STORES_WITHOUT_FAILOVER
     if lab is None or test.faults != SWARM:
         return schedule
     return changed(schedule, shares={"drawn": 1, "walk": lab.churn_share, "stall": lab.suspension_share})
@@ -82,11 +78,15 @@ class Scheduler:
         """The strategies of the first runs that are still to come."""
         shares = {kind: self._rotation.shares[kind] for kind in kinds if kind in self._rotation.shares}
         self._ledger = WorkLedger(
-            shares, table.tried, table.take_stall_points(), table.position, owns_files=is_store(test)
+            shares,
+            table.tried,
+            table.take_stall_points(),
+            table.position,
+            owns_files=is_store(test),
+            has_failovers=_has_failovers(test),
         )
         self._is_traced = is_traced(test)  # external programs, as opposed to Python nodes or services
         self._has_resized_runs = "drawn" in kinds and not self._is_traced
-        self._planned_every = search_tuning.DENSE_EVERY if "dense" in kinds else search_tuning.NODE_CHURN_EVERY
         self._variants: list[Variant] = []
         """The variant of each run so far."""
         self._runs: dict[RunKind, list[int]] = {kind: [] for kind in ("drawn", *kinds)}
@@ -120,8 +120,8 @@ class Scheduler:
 
     def learn(self, number: int, work: int, coverage: RunCoverage) -> None:
         """Record a finished run, which may be from before the campaign was resumed."""
-        # Planning does not use these three lists.
-        self._outcomes[number] = work, replace(coverage, seen=(), operations=(), interrupted=())
+        # Planning does not use these lists.
+        self._outcomes[number] = work, replace(coverage, seen=(), operations=(), interrupted=(), pairs=())
 
     @property
     def position(self) -> SearchPosition:
@@ -148,7 +148,7 @@ class Scheduler:
             skipped = [*filter(self._is_skipped, STRATEGIES)]
             turns.update([kind for kind in self._rotation.first_kinds(turns) if kind in skipped])
             settled = tuple(sorted({*self._table.position.settled, *reached, *ledger.avoided, *skipped}))
-            self._table.position = SearchPosition(dict(turns), ledger.leads(), dict(ledger.pairs), settled)
+            self._table.position = SearchPosition(dict(turns), ledger.leads(), settled)
         self._table.tried.update(stalls.tried)  # `__init__` moved the suspension points to the ledger.
         self._table.failing.update(stalls.failing)
         return self._table
@@ -195,7 +195,7 @@ class Scheduler:
             offset = number - search_tuning.FIRST_INDEPENDENT
             return offset >= 0 and offset % search_tuning.INDEPENDENT_EVERY == 0
         offset = number - len(self._rotation.opening)
-        return offset < 0 or (offset % self._planned_every > 0 and not self._is_resized(number))
+        return offset < 0 or (offset % search_tuning.WALKS_EVERY > 0 and not self._is_resized(number))
 
     def _is_resized(self, number: int) -> bool:
         """Whether it has random faults and more servers. It depends on earlier runs, which may rule that size out."""
@@ -221,6 +221,10 @@ class Scheduler:
 
     def _outcome(self, number: int) -> tuple[int, RunCoverage]:
         return self._outcomes.get(number, (0, RunCoverage()))
+
+
+def _has_failovers(test: Test) -> bool:
+    return any("failover" in group.traits and "partition" in group.selected for group in abilities_of(test).values())
 
 
 def _known_run_count(number: int) -> int:

@@ -52,33 +52,20 @@ def for_random_run(test: Test, earlier_runs: int, fixed: Collection[str], server
     return {"operations": operations} if is_free and is_shorter and not needs_whole_run else {}
 
 
-def for_churn(test: Test, servers: int, fixed: Collection[str]) -> dict[str, int]:
-    """Choose sizes for quorum churn: many keys unless the test has only one, and this many servers if possible."""
+def for_walk(test: Test, servers: int, fixed: Collection[str]) -> dict[str, int]:
+    """Choose this many servers if possible. External programs also get enough keys, and several clients per server."""
     system, _ = resolve(test)
     if not system.fault_model.traced:
-        return _for_node_churn(test, servers, fixed)
+        return with_servers(test, servers, fixed) if servers else {}
+    sizes = {"servers": servers} if "servers" not in fixed and _can_grow(test, servers) else {}
+    groups = deploy(system, replace(test, **sizes)).groups
+    needs_keys = test.workload != "kv" or len({*groups.values()}) > 1
+    if needs_keys and "keys" not in fixed and 1 < test.keys < search_tuning.WALK_KEYS:
+        sizes["keys"] = search_tuning.WALK_KEYS
+    clients = search_tuning.WALK_CLIENTS_PER_SERVER * len(groups)
     if clients_choose_server(system):
-        sizes = _at_least(test, fixed, search_tuning.LAB_KEYS, search_tuning.LAB_CLIENTS)
-    else:
-        sizes = _at_least(test, fixed, search_tuning.CHURN_KEYS)
-    if "servers" in fixed or not _can_grow(test, servers):
-        return sizes
-    sizes["servers"] = servers
-    if "clients" not in fixed and not clients_choose_server(system):
-        sizes["clients"] = max(test.clients, 2 * servers)
-    if sizes.get("clients", test.clients) < servers:  # Each server needs a client.
-        del sizes["servers"]
-    return sizes
-
-
-def for_walk(test: Test, servers: int, fixed: Collection[str]) -> dict[str, int]:
-    """Choose sizes for a walk: those of quorum churn, and several clients for each server."""
-    sizes = for_churn(test, servers, fixed)
-    if test.workload == "kv":  # Appends overwrite nothing, so a few keys are enough.
-        sizes.pop("keys", None)
-    server_count = len(deploy(resolve(test)[0], replace(test, **sizes)).servers)
-    clients = search_tuning.WALK_CLIENTS_PER_SERVER * server_count
-    if "clients" not in fixed and sizes.get("clients", test.clients) < clients:
+        clients = search_tuning.LAB_CLIENTS
+    if "clients" not in fixed and test.clients < clients:
         sizes["clients"] = clients
     return sizes
 
@@ -86,21 +73,6 @@ def for_walk(test: Test, servers: int, fixed: Collection[str]) -> dict[str, int]
 def with_servers(test: Test, servers: int, fixed: Collection[str]) -> dict[str, int]:
     is_possible = "servers" not in fixed and servers != test.servers and _can_resize(test, servers)
     return {"servers": servers} if is_possible else {}
-
-
-def _for_node_churn(test: Test, servers: int, fixed: Collection[str]) -> dict[str, int]:
-    sizes = _at_least(test, fixed, search_tuning.NODE_KEYS, search_tuning.NODE_CLIENTS)
-    has_clients = servers <= sizes.get("clients", test.clients)
-    return sizes | with_servers(test, servers, fixed) if has_clients else sizes
-
-
-def _at_least(test: Test, fixed: Collection[str], keys: int, clients: int = 0) -> dict[str, int]:
-    sizes = {}
-    if "keys" not in fixed and 1 < test.keys < keys:
-        sizes["keys"] = keys
-    if "clients" not in fixed and test.clients < clients:
-        sizes["clients"] = clients
-    return sizes
 
 
 def _can_resize(test: Test, servers: int) -> bool:

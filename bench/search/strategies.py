@@ -7,40 +7,33 @@ from splitbrain.reports.metrics.search_cost import RunKind, SearchCost
 from ..definition.choices import chosen_sizes, stands_for_walks
 from ..definition.test import Test
 from ..runner.plan_kind import strategy_name
-from .churn.strategy import QuorumChurn
 from .crash_points.strategy import CrashPointInjection
-from .dense.strategy import DenseWalks
-from .hot_key import HotKey
 from .random_strategy import RandomFaults
 from .resized_run import ResizedRun
 from .risky_settings import RISKS
 from .search_run import SearchRun
 from .search_strategy import SearchStrategy
 from .suspension.strategy import ThreadSuspension
-from .walks.strategy import CombinedWalks, NarrowWalks
+from .walks import Walks
 
 STRATEGIES: Final[dict[RunKind, SearchStrategy]] = {
+    "walk": Walks(),
     "aimed": CrashPointInjection(),
     "drawn": RandomFaults(),
-    "walk": QuorumChurn(),
-    "dense": DenseWalks(),
     "stall": ThreadSuspension(),
-    "hot": HotKey(),
-    "combined": CombinedWalks(),
-    "narrow": NarrowWalks(),
 }
 
 
 def search_run_of(test: Test, effort: SearchCost | None) -> type[SearchRun]:
-    """Return the class that executes a planned run. Its plan shows the strategy, except for dense walks."""
-    is_dense = effort is not None and effort.kind == "dense"
-    return STRATEGIES["dense" if is_dense else strategy_name(test.plan)].search_run
+    """Return the class that executes a planned run. Its plan shows the strategy, but walks are drawn by their run."""
+    draws_walks = effort is not None and effort.kind == "walk"
+    return STRATEGIES["walk" if draws_walks else strategy_name(test.plan)].search_run
 
 
 def controls_of(test: Test) -> type[SearchRun] | None:
     """Return the class that runs a stored test with its control runs, or None if the search chose nothing risky."""
     if stands_for_walks(test):
-        return STRATEGIES["dense"].search_run
+        return STRATEGIES["walk"].search_run
     if any(risk.code in test.chosen for risk in RISKS):
         return STRATEGIES["aimed"].search_run
     return ResizedRun if chosen_sizes(test) else None

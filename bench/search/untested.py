@@ -13,7 +13,7 @@ from ..definition.test import Test
 from ..runner.preparation import resolve
 from ..runner.prepared_run import deploy
 from .crash_points.planning import is_traced
-from .walks.grammar import supports_walks
+from .walks import Walks
 
 FAULT_LABELS: Final = {
     "partition": "partitions",
@@ -27,7 +27,7 @@ FAULT_LABELS: Final = {
 
 def never_tested(test: Test) -> list[str]:
     """Return phrases such as "retries (pass `retry=True` to the client)". A bundled system gets no such advice."""
-    if not (is_traced(test) and supports_walks(test) and is_swarm(test.faults)):
+    if not (is_traced(test) and Walks().applies(test) and is_swarm(test.faults)):
         return []
     system, _ = resolve(test)
     model = system.fault_model.among(deploy(system, test).groups)

@@ -23,16 +23,6 @@ from msgspec.structs import replace
 from ..definition.test import Test
 from . import guided_passes
 from .attempts import ShrinkAttempts
-from .churn_passes import (
-    MAX_SHORT_SCENES,
-    churn_tails,
-    churn_windows,
-    fewer_churn_scenes,
-    light_tails,
-    shorter_churn_tests,
-    simpler_scenes,
-    tails_before_damage,
-)
 from .drop_interval import prefixes_with_end, with_short_waits
 from .failure_hints import FailureHints, has_evidence, hints_of
 from .keep_interval import (
@@ -57,8 +47,7 @@ from .passes import (
 from .pinned_test import pinned_tests
 from .rejections import without_rejections
 from .resets import with_frequent_resets
-from .step_passes import shorter_walks
-from .walk_passes import shrink_dense_walk
+from .step_passes import shrink_walk
 from .weakened_faults import faults_as_injected
 
 type Pass = Callable[[ShrinkAttempts], object]
@@ -71,9 +60,7 @@ SEEDS_OF_RACE, SEEDS_OF_RARE_RACE = 100, 1000
 POLISH_BUDGET: Final = 15
 """The budget of the passes that only improve readability, in reruns of the failed run."""
 # The budgets of other passes, in the same unit.
-CHURN_BUDGET: Final = 30
 KINDS_BUDGET: Final = 100
-SIMPLER_CHURN_BUDGET: Final = 15
 REROLL_BUDGET: Final = 15
 RESTART_BUDGET: Final = 15
 RARE_RACE_BUDGET: Final = 150
@@ -97,9 +84,8 @@ def coarse_passes(seeds: int, *, removes_kinds_first: bool) -> list[Pass]:
     """Return the first passes, which are enough to learn the kinds of faults that the failure needs."""
     remove_kinds = partial(_remove_kinds, seeds=min(FEW_SEEDS, seeds))
     return [
-        # 1. Shorten a quorum churn plan or a walk. Then *pin* the test: list its faults and requests explicitly.
-        _shorten_walk,
-        partial(_shrink_steps, seeds=seeds) if seeds else _shrink_costly_churn,
+        # 1. Shorten a walk. Then *pin* the test: list its faults and requests explicitly.
+        partial(shrink_walk, seeds=seeds),
         _pin_test,
         *([remove_kinds] if removes_kinds_first else []),
         # 2. Cut away the time, faults and requests that seem unrelated to the failure.
@@ -152,55 +138,6 @@ def _fine_passes(seeds: int) -> list[Pass]:
         lambda attempts: attempts.set_budget(POLISH_BUDGET),
         _round(READABILITY_REDUCTIONS, few),
     ]
-
-
-def _shorten_walk(attempts: ShrinkAttempts) -> None:
-    if not attempts.smallest.plan.steps:
-        return
-    with attempts.separate_budget(CHURN_BUDGET):
-        while attempts.try_in_order(shorter_walks(attempts.smallest), 0):
-            pass
-
-
-def _shrink_costly_churn(attempts: ShrinkAttempts) -> None:
-    """Shorten a churn plan if attempts are costly. Each step left adds an election that later cuts may change."""
-    with attempts.separate_budget(CHURN_BUDGET):
-        while len(attempts.smallest.plan.walk) > 1:
-            batches = (light_tails, FEW_SEEDS), (shorter_churn_tests, 0), (shorter_churn_tests, FEW_SEEDS)
-            if not any(attempts.try_in_order(propose(attempts.smallest), seeds) for propose, seeds in batches):
-                return
-
-
-def _shrink_steps(attempts: ShrinkAttempts, seeds: int) -> None:
-    if attempts.smallest.plan.walk:
-        _shrink_cheap_churn(attempts, seeds)
-    else:
-        shrink_dense_walk(attempts)
-
-
-def _shrink_cheap_churn(attempts: ShrinkAttempts, seeds: int) -> None:
-    """Shorten and simplify a churn plan if attempts are cheap, using several seeds and a separate budget."""
-    few = min(FEW_SEEDS, seeds)
-    with attempts.separate_budget(CHURN_BUDGET):
-        is_short = len(attempts.smallest.plan.walk) <= MAX_SHORT_SCENES
-        if not is_short and not attempts.try_in_order(churn_tails(attempts.smallest), 1):
-            _find_churn_excerpt(attempts, seeds)
-        for seed_count in (0, few, seeds):
-            attempts.try_in_order(churn_tails(attempts.smallest), seed_count)
-    with attempts.separate_budget(SIMPLER_CHURN_BUDGET):
-        for reduction in (simpler_scenes, fewer_churn_scenes):
-            if attempts.smallest.plan.walk:  # An attempt may have turned it into fixed requests.
-                attempts.run_reduction(partial(reduction, attempts.smallest), few)
-
-
-def _find_churn_excerpt(attempts: ShrinkAttempts, seeds: int) -> None:
-    """Find a few consecutive steps of a long churn plan that fail alone."""
-    suspects = tails_before_damage(attempts.smallest, attempts.has_related_failure)
-    for seed_count in (0, min(FEW_SEEDS, seeds), seeds):
-        if attempts.try_in_order(suspects, seed_count):
-            return
-        if attempts.try_in_order(churn_windows(attempts.smallest), seed_count // FEW_SEEDS):
-            return
 
 
 def _remove_kinds(attempts: ShrinkAttempts, seeds: int) -> None:

@@ -154,7 +154,7 @@ def _with_recorded_timing(fault: Fault, effect: Effect, result: RunResult, heale
             fault, at=start, lasts=result.timing.lasted(effect, healed_at), outage=False, linger=0, until=None
         )
     # If a controller decided when to end this fault, use the recorded duration.
-    if result.plan.chooses_faults and (effect.place is None or result.plan.steps):
+    if result.plan.chooses_faults and (effect.place is None or result.timing.walk):
         fault = replace(fault, lasts=result.timing.lasted(effect, healed_at))
     due = result.timing.due_at[fault.unit] - started_at
     at = due if isinstance(fault.at, int) else replace(fault.at, after=max(0, due))

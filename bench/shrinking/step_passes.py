@@ -1,50 +1,95 @@
-"""Proposes shorter versions of a failing narrow or combined walk.
+"""Shrinks a failing walk by its steps, and then pins its faults and requests for the other passes.
 
-This comes before the passes that pin each fault's time and server, for the reason given in churn_passes.py.
+A recording has fixed times and servers, so removing one fault makes all later ones miss. Steps still work, because they
+wait for moments and name servers by role. Any change also changes the timing, so a smaller walk may need another seed.
 """
 
-from collections.abc import Iterator, Sequence
-from typing import Any, Final
+from collections.abc import Iterator
+from functools import partial
+from typing import Final
 
 from msgspec.structs import replace
 
+from splitbrain.nemesis.walk_steps import WalkStep
 from splitbrain.reports.model.failure import failure_of
 
+from ..definition.recorded_walk import repeats_walk, with_steps
 from ..definition.test import Test
 from ..pipeline.run import RunResult
+from ..runner.preparation import prepare
+from ..walks.recording import pinned, recordings
+from ..walks.translation import steps_of
+from .attempts import ShrinkAttempts
+from .passes import Candidates, remove_chunks
+
+type Steps = tuple[WalkStep, ...]
 
 TAILS: Final = (1, 2, 4, 8)
 """The numbers of last steps that are tried alone. Damage mostly shows within a few steps."""
-MAX_SHORT_STEPS: Final = 8
-"""A walk of up to this many steps is short enough to try removing each one."""
+BUDGET, BUDGET_PER_SEED = 10, 3
+"""The budget of each phase, in reruns of the failed run. It is larger if attempts are cheap enough to vary the seed."""
+FEW_SEEDS: Final = 4
 
 
-def shorter_walks(result: RunResult) -> Iterator[Test]:
-    """Yield tests with fewer steps than the run, the greatest gain first."""
+def shrink_walk(attempts: ShrinkAttempts, seeds: int) -> None:
+    """`seeds` is the affordable number of extra seeds per candidate."""
+    if _steps(attempts.smallest):
+        budget = BUDGET + BUDGET_PER_SEED * seeds
+        with attempts.separate_budget(budget):
+            for seed_count in dict.fromkeys((0, min(FEW_SEEDS, seeds), seeds)):
+                while attempts.try_in_order(_excerpts(attempts.smallest), seed_count):
+                    pass
+        for reduction in (_fewer_steps, _fewer_moves, _fewer_steps) if seeds else (_fewer_steps, _fewer_moves):
+            with attempts.separate_budget(budget):
+                attempts.run_reduction(partial(reduction, attempts.smallest), seeds)
+
+    smallest = attempts.smallest
+    exact = [smallest.test] if repeats_walk(smallest.test) else recordings(smallest)
+    tests = [pinned(recording, smallest) for recording in exact]
+    for test in tests:
+        prepare(test)  # An attempt that is refused would count as one that passes.
+    attempts.try_in_order(tests)
+
+
+def _steps(result: RunResult) -> Steps:
+    """The steps that had begun when the run failed, and at least the first."""
     failure = failure_of(result)
-    if failure is None or len(result.plan.steps) <= 1:
-        return
-    steps = _steps_until(result, failure.time)
-    # A write may be lost many steps before a read shows it.
-    suspects = [_steps_until(result, op.completed or op.invoked) for op in failure.operations[:1]]
+    return result.plan.hint or _steps_until(result, result.record.ended_at if failure is None else failure.time)
+
+
+def _steps_until(result: RunResult, time: int) -> Steps:
+    starts = result.timing.walk.step_starts if result.timing.walk else ()
+    return tuple(steps_of(result.plan)[: max(1, sum(start <= time for start in starts))])
+
+
+def _excerpts(result: RunResult) -> Iterator[Test]:
+    """Yield the last steps, and then those around the earlier operations. A write may be lost long before a read."""
+    steps, failure = _steps(result), failure_of(result)
+    ends = [len(steps)]
+    for op in failure.operations[:1] if failure else ():
+        ends.append(min(len(steps), 2 + len(steps) * op.invoked // max(1, failure.time if failure else 1)))
     for length in TAILS:
-        for prefix in (steps, *suspects):
+        for end in dict.fromkeys(ends):
             if length < len(steps):
-                yield _with_steps(result, prefix[-length:])
-    if len(steps) < len(result.plan.steps):
-        yield _with_steps(result, steps)  # A prefix repeats the run exactly.
-
-    size = 1 if len(steps) <= MAX_SHORT_STEPS else len(steps) // 4
-    if len(steps) > 1:
-        for start in reversed(range(0, len(steps), size)):
-            yield _with_steps(result, (*steps[:start], *steps[start + size :]))
+                yield with_steps(result.test, steps[:end][-length:])
 
 
-def _steps_until(result: RunResult, time: int) -> Sequence[Any]:
-    """The steps that had begun by then, and at least the first."""
-    return result.plan.steps[: max(1, sum(step.started <= time for step in result.timing.steps))]
+def _fewer_steps(result: RunResult) -> Candidates:
+    return remove_chunks(_steps(result), lambda steps: with_steps(result.test, steps) if steps else None)
 
 
-def _with_steps(result: RunResult, steps: Sequence[Any]) -> Test:
-    field = "narrow" if result.plan.narrow else "combined"
-    return replace(result.test, plan=replace(result.plan, **{field: tuple(steps)}))
+def _fewer_moves(result: RunResult) -> Candidates:
+    """Remove each verb from all steps, and then make their counts 1."""
+    steps = _steps(result)
+    for verb in dict.fromkeys(verb for step in steps for verb, _ in step.split()):
+        fewer = tuple(step.without(verb) for step in steps)
+        if (yield with_steps(result.test, fewer)):
+            steps = fewer
+    lighter = tuple(replace(step, moves=", ".join(map(_with_one_request, step.split()))) for step in steps)
+    if lighter != steps:
+        yield with_steps(result.test, lighter)
+
+
+def _with_one_request(move: tuple[str, str]) -> str:
+    verb, argument = move
+    return f"{verb} {1 if verb in ('requests', 'burst') else argument}".strip()

@@ -50,7 +50,7 @@ def calls(test: Test, random: random.Random) -> Calls:
         ),
         final=tuple(Request("get", key) for key in key_names(test)),
         write_to=lambda key: None if key == CONFIGURATION else Request("append", key, next(pieces)),
-        reconfigure=lambda: move(random),  # Quorum churn sends these during failovers.
+        reconfigure=lambda: move(random),  # A walk sends these during failovers.
     )
 
 

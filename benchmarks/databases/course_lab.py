@@ -18,7 +18,6 @@ from cpu_time import adopt_orphans
 from search import SEEDS_PER_SEARCH, search
 
 from splitbrain import Test
-from splitbrain.nemesis import search_tuning
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "tests" / "helpers"))
 from replicated_lab import MISTAKES, build
@@ -27,7 +26,6 @@ from replicated_lab import MISTAKES, build
 def outcome(declaration: Path, seed: int, runs: int) -> str:
     """Describe one search, which ends at its first failure."""
     adopt_orphans()
-    search_tuning.LOCALIZATION_SCENES = 0  # Only the time until the verdict is measured.
     test = Test(str(declaration), seed=seed, heal_on_violation=True)
     verdicts = Counter[str]()
     for number, run in enumerate(islice(search(test, inf), runs), 1):

@@ -54,9 +54,9 @@ class RunCoverage(Struct, frozen=True, kw_only=True, omit_defaults=True):
     avoided: tuple[str, ...] = ()
     """The risky faults and sizes that the system did not tolerate (see `bench/search/risky_settings.py`)."""
     pairs: tuple[str, ...] = ()
-    """For each fault of a combined walk that met its activity and had an effect, the name of that pair."""
-    missed_pairs: tuple[str, ...] = ()
-    """The pairs of its other faults."""
+    """For each fault of a walk that had an effect, the name of its moment and its move."""
+    first_start: int = 0
+    """The simulated time that the servers needed for their first start, in nanoseconds."""
 
 
 @dataclass
@@ -121,7 +121,7 @@ def location_label(effects: Iterable[Effect]) -> str:
     families = {effect.family for effect in effects if effect.place is not None}
     if "stall" in families:
         return "Race location"
-    return "Crash point" if families else "Fault sequence"  # Without such faults, `place` lists quorum churn steps.
+    return "Crash point" if families else "Fault sequence"  # A run of 0.13 may list its steps there.
 
 
 def describe_locations(effects: Iterable[Effect], others: Sequence[Effect] = ()) -> str:

@@ -8,7 +8,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from splitbrain.errors import ContractError
-from splitbrain.histories.event import Invocation
+from splitbrain.histories.event import DirectInvocation, Invocation
 from splitbrain.histories.operation import Value
 
 from ..database import ClientExited, Refused, Site, Unknown, Unreachable
@@ -46,7 +46,7 @@ class StoreClient:
         """The requests and responses of the last operation."""
         self.sleep: Callable[[float], None] = time.sleep
         """The session replaces it, because an inline client must wait in virtual time."""
-        self._is_closed = False
+        self._is_closed = self._is_direct = False
         self._site = site
         self._fallbacks = fallbacks
         self._primaries = primaries
@@ -60,6 +60,7 @@ class StoreClient:
     def invoke(self, op: Invocation) -> Value:
         self._id = self._id or op.operation + 1  # Ids count from 1, so 0 means that this is the first operation.
         self._sequence += 1
+        self._is_direct = isinstance(op, DirectInvocation)
         self.store_exchanges = []
         arguments = Arguments(str(op.key), id=op.operation + 1, client=self._id, sequence=self._sequence)
         match op.f, op.input:
@@ -82,6 +83,8 @@ class StoreClient:
         raise ContractError(f"the store's client has no request for {op.f}: declare one, or choose another --workload")
 
     def call(self, kind: Kind, arguments: Arguments) -> Result:
+        if self._is_direct:
+            return self._try_servers([self._site.name], kind, arguments)
         try:
             # `answered_by` is still the server that handled the previous request, and so is the likely leader.
             return self._try_servers([self._site.name, self.answered_by, *self._fallbacks], kind, arguments)
@@ -149,7 +152,7 @@ class StoreClient:
                     raise
             except Rejected as rejection:
                 rejections.append(rejection)
-                if rejection.hint:  # The server that the response names is tried next.
+                if rejection.hint and not self._is_direct:  # The server that the response names is tried next.
                     candidates.insert(0, rejection.hint)
         self.answered_by = self._site.name
         raise Refused(str(rejections[0]) + ("; no other server accepted it" if len(tried) > 1 else ""))

@@ -162,7 +162,7 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
     handlers: HandlerCoverage | msgspec.UnsetType = msgspec.UNSET
     """The message handlers of Python nodes. A stored row omits the entries of its system's earlier rows."""
     requests: Requests | msgspec.UnsetType = msgspec.UNSET
-    """The requests that belong to `plan`, if the run repeats a dense walk."""
+    """The requests that belong to `plan`, if the run repeats a walk."""
     fault_kinds: tuple[str, ...] | msgspec.UnsetType = msgspec.UNSET
     """Only for a consistency violation: the kinds of faults that had an effect before it."""
     required_kinds: tuple[str, ...] | msgspec.UnsetType = msgspec.UNSET
@@ -239,11 +239,11 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def can_be_localized(self) -> bool:
-        """Whether it failed in a search, with crash points, steps or suspensions that reruns can narrow down."""
+        """Whether it failed in a search, with crash points or suspensions that reruns can narrow down."""
         plan = self.plan
-        if plan is None or not self.found_by or self.requests:  # A dense walk goes straight to the shrinker.
+        if plan is None or not self.found_by:
             return False
-        return bool(plan.aim.most if plan.aim else plan.chooses_faults or plan.stalls)
+        return bool(plan.aim.most if plan.aim else plan.stalls)
 
     @property
     def counted_operations(self) -> int:

@@ -33,9 +33,10 @@ from ...search.crash_points.planning import is_traced, short_run_of
 from ...search.knob_choice import draw_knobs, open_knobs, with_knobs
 from ...search.scheduler import Scheduler, kinds_of, rotation_of
 from ...search.untested import never_tested
-from ...search.walks.grammar import pairs_of, supports_walks
 from ...search.workload_choice import open_workloads, workload_for
 from ...storage.file_names import SITES
+from ...walks.abilities import abilities_of
+from ...walks.planning import possible_pairs
 from .forecast import HORIZON, Forecast, Outlook, forecast
 from .job import Job
 from .plan import CampaignPlan
@@ -170,7 +171,7 @@ class SearchJobs:
 
 def _with_limits(upcoming: Forecast, test: Test) -> Forecast:
     try:
-        pairs = pairs_of(test) if supports_walks(test) else ()
+        pairs = possible_pairs(abilities_of(test)) if "walk" in kinds_of(test) else ()
         return changed(upcoming, pairs=pairs, never_tested=tuple(never_tested(test)))
     except SplitbrainError:  # Its runs have reported this.
         return upcoming

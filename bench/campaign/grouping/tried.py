@@ -1,9 +1,8 @@
 """Sums up the features (bench/search/features.py) that runs have had, according to their rows."""
 
-from collections import Counter
 from dataclasses import dataclass, field
 
-from splitbrain.reports.metrics.search_cost import SearchCost
+from splitbrain.reports.metrics.search_cost import OLD_WALKS, SearchCost
 from splitbrain.systems import large_values
 
 from ...search.features import LARGE_CLUSTER, POWER, has_large_cluster
@@ -13,10 +12,10 @@ from ..execution.row import ResultRow
 
 @dataclass
 class TriedFeatures:
-    """`steps` counts those of quorum churn and walks, by strategy."""
+    """`steps` counts those of walks."""
 
     names: set[str] = field(default_factory=set)
-    steps: Counter[str] = field(default_factory=Counter)
+    steps: int = 0
     random_fault_types: set[str] = field(default_factory=set)
 
     def add(self, row: ResultRow) -> None:
@@ -25,8 +24,8 @@ class TriedFeatures:
         if effort.kind == "drawn":
             self.random_fault_types |= fault_types
         if effort.kind != "drawn" or fault_types:
-            self.names.add(effort.kind)
-        self.steps[effort.kind] += effort.scenes + effort.steps
+            self.names.add("walk" if effort.kind in OLD_WALKS else effort.kind)
+        self.steps += effort.scenes + effort.steps
         self.names |= fault_types & {POWER, SKIPPED_TIME.name}
         if (large_values.OPTION, "large") in row.options:
             self.names.add(LARGE_VALUES.name)

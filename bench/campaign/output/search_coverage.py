@@ -1,6 +1,6 @@
 """Says in at most four lines what a pass covers:
 
-    Tried: crash-point injection (15 of 23 points), random faults (9 types), quorum churn (14 steps), skipped time
+    Tried: crash-point injection (15 of 23 points), random faults (9 types), walks (90 steps), skipped time
     Not reached: large values, 5 servers. About 10 more runs would reach them (--seeds 13)
     Never tested: retries (pass `retry=True` to the client)
     myraft: no message reached Server.on_Install
@@ -42,7 +42,7 @@ def coverage_sentences(tally: Tally, *, verbose: bool = False) -> list[str]:
 
 
 def pair_counts(tally: Tally, system: str) -> dict[tuple[str, str], int]:
-    """Return how often each activity has met each fault that the system allows."""
+    """Return how often each fault that the system allows has begun at each moment of a walk."""
     counts = tally.sites.get(system, SiteCoverage()).pairs
     possible = (pair for forecast in tally.outlook.forecasts.get(system, ()) for pair in forecast.pairs)
     return {pair: counts[pair_name(*pair)] for pair in possible}
@@ -102,7 +102,7 @@ def _features(
     by_system: Mapping[str, Collection[str]],
     label: Callable[[str, Collection[str]], str] = lambda feature, _: LABELS[feature],
 ) -> str:
-    """Such as `random faults; in paxos and raft: quorum churn, 5 servers`."""
+    """Such as `random faults; in paxos and raft: walks, 5 servers`."""
     groups: defaultdict[tuple[str, ...], list[str]] = defaultdict(list)
     for feature in LABELS:
         if systems := tuple(sorted(system for system, features in by_system.items() if feature in features)):
@@ -123,10 +123,8 @@ def _counts(tally: Tally, feature: str, systems: Collection[str]) -> str:
         return f"{tried:,} of {pluralize(seen, 'point')}" if seen else "saw no file changes"
     if feature == "stall":
         return pluralize(sum(len(each.stalled) for each in sites), "location")
-    if feature in ("walk", "dense", "narrow", "combined"):
-        steps = pluralize(sum(tally.tried[system].steps[feature] for system in systems), "step")
-        if feature != "combined":
-            return steps
+    if feature == "walk":
+        steps = pluralize(sum(tally.tried[system].steps for system in systems), "step")
         counts = [count for system in systems for count in pair_counts(tally, system).values()]
         return f"{steps}, {sum(map(bool, counts))} of {pluralize(len(counts), 'pair')}"
     if feature == "drawn":

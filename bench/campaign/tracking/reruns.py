@@ -135,7 +135,7 @@ class RerunJobs:
             if rerun.confirms:
                 jobs.append(replace(job, confirms=rerun.confirms))
             elif stands_for_walks(rerun.test):
-                jobs.append(replace(job, localizes=True, effort=SearchCost("dense")))
+                jobs.append(replace(job, localizes=True, effort=SearchCost("walk")))
             else:
                 jobs.append(replace(job, is_stored=True))
         return jobs

@@ -132,7 +132,7 @@ def _operations_exceeded(run: RunMetrics) -> str:
         return ""
     return (
         f"the run had {run.invoked_count:,} operations: --operations {test.operations} does not limit crash-point "
-        "injection or quorum churn, but --time does"
+        "injection or walks, but --time does"
     )
 
 
@@ -149,7 +149,7 @@ def _no_failover(run: RunMetrics) -> str:
         )
         return f"no failover was tested: {advice}"
     # The other strategies need no leader, or guess it from the traffic.
-    has_random_faults = not test.schedule and not (test.plan and (test.plan.chooses_faults or test.plan.hot_operations))
+    has_random_faults = not test.schedule and not (test.plan and (test.plan.chooses_faults or test.plan.hint))
     if has_random_faults and _lacks_roles(run) and counts.episodes:  # `episodes` counts the faults that had an effect.
         return f"no fault targeted a leader: {_role_advice(run)}"
 

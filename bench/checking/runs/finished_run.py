@@ -12,11 +12,10 @@ from msgspec.structs import replace
 
 from splitbrain.histories.history import History
 from splitbrain.nemesis.fault import Effect, Fault, Unit
-from splitbrain.nemesis.walk_steps import StepRecord
-from splitbrain.reports.metrics.churn import QuorumChange
 from splitbrain.reports.model.record import Crash, Finding, Liveness
 from splitbrain.systems.stores.exchange import Exchange
 
+from ...definition.recorded_walk import WalkRecord
 from ...runtimes.runtime import RuntimeRecord
 
 
@@ -57,9 +56,8 @@ class RunnerSummary:
     """The operation index of the first liveness probe after the final requests."""
     timeouts: Mapping[int, int] = field(default_factory=dict)
     """The per-request timeout of each operation that exceeded it or the test's timeout."""
-    changes: tuple[QuorumChange, ...] = ()
-    """The changes that ended the quorum churn steps."""
-    steps: tuple[StepRecord, ...] = ()  # those of a walk
+    walk: WalkRecord | None = None
+    repeats_walk: bool = False
     exchanges: Sequence[Exchange] = ()
     """The raw requests and responses of a declared store."""
 

@@ -11,11 +11,11 @@ from itertools import count
 from typing import Any, Final
 
 from splitbrain.nemesis.fault import Fault, Unit
-from splitbrain.nemesis.walk_steps import StepRecord
 from splitbrain.support.units import SECOND
 
 from ...definition.generators import DONE, Context, Generator, Step, Update
-from ...definition.test import Test
+from ...definition.recorded_walk import WalkRecord
+from ...definition.test import Requests, Test
 from ...runtimes.actions import Action, Inject
 from ..progress import Extent
 from .interface import Until
@@ -34,6 +34,8 @@ class SteppedController(ABC):
     """
 
     warnings: Final = ()
+    closing: Requests = ()
+    """If there are any, they replace the usual requests of the recovery."""
 
     def __init__(self, test: Test, generator: Generator, first_unit: int, max_wait: int) -> None:
         self._generator = generator
@@ -48,9 +50,8 @@ class SteppedController(ABC):
         """The time or condition that ends the current step, or None after the last step."""
 
     @property
-    def step_records(self) -> tuple[StepRecord, ...]:
-        """The steps of a walk that have begun."""
-        return ()
+    def walk_record(self) -> WalkRecord | None:
+        return None
 
     @property
     @abstractmethod
@@ -68,7 +69,7 @@ class SteppedController(ABC):
     def actions(self, now: int) -> list[Action]:
         self._now = now
         if now >= self._end:
-            self.end()
+            self._until = None
         # Stop at the first step with actions, so that the runtime performs them before the next step.
         while self._until is not None and not self._outbox and (now >= self._until.time or self._until.condition()):
             self._until = next(self._steps, None)
@@ -93,7 +94,7 @@ class SteppedController(ABC):
     def crashed(self, ignore_reason: str) -> None:
         """Further faults would only hide the cause of a crash."""
         if not ignore_reason:
-            self.end()
+            self._until = None
 
     def next(self, context: Context) -> Step:
         return DONE if self._until is None else self._generator.next(context)

@@ -40,7 +40,7 @@ def warm_up(
     """
     if system.database is None or test.requests or workload.script or not calls.warms_up:
         return None
-    if test.plan and test.plan.steps:  # Each of a walk's many clients would keep retrying until the first election.
+    if test.plan and test.plan.has_walk:  # Each of its many clients would keep retrying until the first election.
         test = replace(test, clients=min(test.clients, test.servers))
     declared_limit = 0
     if system.database.starts_within != Adapter.starts_within:  # The adapter overrides the default.

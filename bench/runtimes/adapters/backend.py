@@ -9,7 +9,7 @@ from typing import Any, Final
 from splitbrain.histories.event import Invocation
 from splitbrain.nemesis.cluster.primitives import Simulator, Time
 from splitbrain.nemesis.injection.injector import FaultInjector
-from splitbrain.nemesis.injection.packet_count import PacketCount
+from splitbrain.nemesis.injection.moments import Moments
 from splitbrain.systems.database import Site, programs_of
 
 from ..activity import Activity
@@ -116,9 +116,9 @@ class Backend(ABC):
     def begin(self, injector: FaultInjector) -> None:  # noqa: B027
         """Start reporting trigger events in the servers to the injector. Called once the servers are set up."""
 
-    def listen(self, count: PacketCount, complete: Callable[[], None]) -> None:
-        """Feed packets between servers to `count`. Once it is complete, call `complete` and wake the main loop."""
-        raise NotImplementedError("packets are counted only in virtual time")
+    def listen(self, moments: Moments, on_moment: Callable[[], None]) -> None:
+        """Report the packets to `moments`. If one wakes the walker, call `on_moment` and wake the main loop."""
+        raise NotImplementedError("only virtual time has moments")
 
     def activity(self) -> Activity:
         return Activity()

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 from splitbrain.reports.model.record import Finding
 from splitbrain.systems.traits import partitions_reject
 
-from ..actions import Action, Arm, Inject, PacketArrived, RuntimeEventQueue
+from ..actions import Action, Arm, Inject
 from ..assertions.collector import Collector
 from .backend import Backend
 from .server import Server
@@ -21,15 +21,11 @@ class LabHosts:
         backend: Backend,
         servers: Collection[Server],
         assertions: Collector,
-        events: RuntimeEventQueue,
         on_change: Callable[[Server], None],
     ) -> None:
-        self.wakes_runner = False
-        """Whether a role is an event for the runner, because quorum churn may be waiting for an election."""
         self._clock = backend.clock
         self._servers = servers
         self._assertions = assertions
-        self._events = events
         self._on_change = on_change
         self._partitions_reject = partitions_reject(backend.config.system) and backend.simulator is not None
         assertions.on_role = self._set_role
@@ -57,5 +53,3 @@ class LabHosts:
             if server.up and name_or_endpoint in (server.name, server.site.endpoint):
                 server.role = role
                 self._on_change(server)
-        if self.wakes_runner:
-            self._events.append(PacketArrived())

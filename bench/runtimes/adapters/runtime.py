@@ -15,6 +15,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack, closing, suppress
 from dataclasses import replace
 from itertools import cycle
+from math import inf
 from types import TracebackType
 from urllib.parse import quote
 
@@ -22,7 +23,7 @@ from splitbrain.errors import BenchError, UsageError
 from splitbrain.nemesis.cluster.leader_inference import LeaderInference, is_leader
 from splitbrain.nemesis.cluster.primitives import FaultPrimitives, Requests
 from splitbrain.nemesis.injection.injector import FaultInjector
-from splitbrain.nemesis.injection.packet_count import PacketCount
+from splitbrain.nemesis.injection.moments import Moments
 from splitbrain.nemesis.injection.point_selector import PointSelector
 from splitbrain.nemesis.injection.thread_suspender import ThreadSuspender
 from splitbrain.reports.model.origin import may_excuse
@@ -43,7 +44,7 @@ from ..actions import (
     FaultsOver,
     Healed,
     Invoke,
-    PacketArrived,
+    MomentCame,
     RuntimeEvent,
     RuntimeEventQueue,
 )
@@ -197,6 +198,9 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         self._last_fault_time = 0
         self._coverage_warnings: tuple[str, ...] = ()
         self._infers_leader = is_declared_store(database) and not clients_choose_server(system)
+        is_walk = config.plan is not None and config.plan.has_walk
+        self._infers_all_roles = self._infers_leader and (is_walk or any(request.direct for request in test.requests))
+        """The direct requests of a walk reveal the roles. Polls would add a quarter to its cost."""
         inference = LeaderInference(self._contacts.values(), self._injector.effects.values())
         self._inbox = Inbox(
             timers,
@@ -210,7 +214,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             InferredRoles(inference, self._servers, self._recorder) if self._infers_leader else None,
             self._servers,
         )
-        self._lab_hosts = LabHosts(backend, self._servers.values(), self._assertions, self._events, self._inbox.post)
+        self._lab_hosts = LabHosts(backend, self._servers.values(), self._assertions, self._inbox.post)
         self._beyond_tolerance = test.beyond_tolerance  # Whether faults may exceed what the system tolerates.
         self._is_healed = False
         """Whether fault injection has ended."""
@@ -296,10 +300,9 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         super()._track_crash_points(selector, suspender)
         self._served.crash_point_selector = selector
 
-    def _listen(self, count: PacketCount) -> None:
-        count.servers = self._servers
-        self._backend.listen(count, lambda: self._events.append(PacketArrived()))
-        self._lab_hosts.wakes_runner = True
+    def _listen(self, moments: Moments) -> None:
+        moments.servers = self._servers
+        self._backend.listen(moments, lambda: self._events.append(MomentCame()))
 
     def _heal(self) -> None:
         """End all faults. Reassign the clients of servers that stay down, unless the test is beyond tolerance."""
@@ -333,7 +336,9 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
     def _advance(self, until: int | None) -> list[RuntimeEvent]:
         if self._startup_crash is not None:  # It ends the run with a verdict, which `__enter__` cannot do.
             raise self._startup_crash
-        self._poll_servers()
+        # A traced server reports its exit at the end of its slice. A poll could see it earlier, which would make the
+        # run depend on how often the runner wakes.
+        self._poll_servers(checks_exits=self._healing or self._backend.simulator is None)
         if self._healing and not self._events:
             self._backend.await_network()
             self._admin.undo_all()  # An operation such as a drain may keep its server from becoming ready.
@@ -347,8 +352,9 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         reports = self._log_watcher.settled(events)
         if self._heals_on_violation and self._assertions.protocol.findings and not self._is_healed:
             events.append(FaultsOver())
-        if not all(isinstance(event, Completed) for event in events):
-            self._last_fault_time = self.now  # Any event but a completion counts, for `_role_poll_seconds`.
+        # The recording of a walk has no moments, and must poll the roles at the same times.
+        if not all(isinstance(event, Completed | MomentCame) for event in events):
+            self._last_fault_time = self.now
         return [*reports, *events]
 
     def activity(self) -> Activity:
@@ -538,6 +544,8 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         backend = self._backend
         if "role" in self._injector.armed_events:  # A fault is waiting for a role change.
             return POLL_INTERVAL_SECONDS
+        if self._infers_all_roles:
+            return inf
         if self._infers_leader and not self._injector.effects and not any(map(is_leader, self._servers.values())):
             return POLL_INTERVAL_SECONDS  # The first fault follows the first election closely.
         # The interval is fixed in real time and during startup.
@@ -551,7 +559,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         for fault_id, count in self._backend.network.take_counts().items():
             self._injector.effects[fault_id].count += count
 
-    def _poll_servers(self) -> None:
+    def _poll_servers(self, *, checks_exits: bool = True) -> None:
         """Report servers that exited unexpectedly, or whose hosts are unreachable."""
         self._admin.raise_error()
         self._supervisor.members.advance()
@@ -559,7 +567,8 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         self._backend.read_assertions()
         for server in self._servers.values():
             server.read_assertions()
-            self._crashes.check(server)
+            if checks_exits:
+                self._crashes.check(server)
 
     def _handle_failed_start(self, server: Server, message: str) -> None:
         self._crashes.handle_failed_start(server, message, is_healing=self._healing)

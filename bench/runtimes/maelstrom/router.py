@@ -22,9 +22,9 @@ from splitbrain.errors import ContractError
 from splitbrain.histories.event import Invocation
 from splitbrain.nemesis.cluster.primitives import Time
 from splitbrain.nemesis.injection.injector import FaultInjector
-from splitbrain.nemesis.injection.packet_count import PacketCount
+from splitbrain.nemesis.injection.moments import Moments
 
-from ..actions import Crashed, PacketArrived, RuntimeEventQueue
+from ..actions import Crashed, MomentCame, RuntimeEventQueue
 from ..activity import Activity
 from ..crashes.crash import CrashError, describe_exit_code, error_or_tail_of, origin_of_exit
 from ..nodes.links import Link, Parcel, log_uniform, pick
@@ -52,8 +52,8 @@ class Router:
     """
 
     injector: FaultInjector
-    packet_count: PacketCount | None = None
-    """Set if the runner waits for a number of messages. Its `record_` methods return True when that wait is over."""
+    moments: Moments | None = None
+    """Set during a walk."""
     flood: FloodLimit | None = None
     """None in real mode, where the CPU limits the message rate."""
 
@@ -138,8 +138,9 @@ class Router:
             self.last_peer_message_at = self.now
             if "in_reply_to" not in body:
                 self._infer_leader(sender)
-        if self.packet_count and self._services.keys().isdisjoint((src, dst)):
-            self._count_send(self.packet_count, src, dst)
+        moments = self.moments if src != dst and self._services.keys().isdisjoint((src, dst)) else None
+        if moments and moments.record_send(src, dst, self.now, not self.links.link(src, dst).cuts):
+            self._reports.append(MomentCame())
 
         # Seed the random choices with the message's link, type and number, so that other messages do not affect them.
         link = self.links.link(src, dst)
@@ -163,10 +164,6 @@ class Router:
             self._timers.call(latency + delays[0] + duplicate_delay, self._deliver, link, parcel)
         if self.injector.armed and sender is not None:
             self.injector.fire("after_send", type_, sender)
-
-    def _count_send(self, count: PacketCount, src: str, dst: str) -> None:
-        if src != dst and count.record_send(src, dst, self.now):
-            self._reports.append(PacketArrived())
 
     def _infer_leader(self, node: Node) -> None:
         """Count a node's request to another node, and update the inferred leader."""
@@ -195,8 +192,6 @@ class Router:
                 self.injector.fire("deliver", type_of(body), node)  # This may kill the node.
 
             self._add_trace_event("deliver" if node.up else "drop", link, body, sent_at)
-            if self.packet_count and link.src != dst and self.packet_count.record_delivery(link.src, dst, sent_at):
-                self._reports.append(PacketArrived())
             if node.up and link.src in self.clients:
                 self.unresponsive_nodes.record_request(dst, body.get("msg_id"), self.now)
 

@@ -9,7 +9,7 @@ from typing import Self
 from splitbrain.errors import ContractError
 from splitbrain.nemesis.cluster.primitives import FaultPrimitives, Time
 from splitbrain.nemesis.injection.injector import FaultInjector
-from splitbrain.nemesis.injection.packet_count import PacketCount
+from splitbrain.nemesis.injection.moments import Moments
 from splitbrain.reports.model.record import Finding
 from splitbrain.reports.model.server_record import ServerRecord
 from splitbrain.support.units import SECOND
@@ -152,10 +152,9 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
     def now(self) -> int:
         return self._router.now
 
-    def _listen(self, count: PacketCount) -> None:
-        """Have the router count messages, for a runner that waits for a number of them."""
-        count.servers = self._nodes
-        self._router.packet_count = count
+    def _listen(self, moments: Moments) -> None:
+        moments.servers = self._nodes
+        self._router.moments = moments
 
     def _heal(self) -> None:
         self._flag_unused_partitions()

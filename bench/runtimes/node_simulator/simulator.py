@@ -10,8 +10,8 @@ For example, the fault injector blocks the messages from s1 to s2 with `cut("s1"
     _root       the seed, which `chance` and `pick` hash with their other arguments to get a random value
 """
 
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import AbstractContextManager, contextmanager, nullcontext
+from collections.abc import Callable, Mapping
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
@@ -20,13 +20,14 @@ from splitbrain.histories.event import Invocation
 from splitbrain.nemesis.family import Family
 from splitbrain.nemesis.fault import Effect, Fault
 from splitbrain.nemesis.injection.disk_after_kill import after_kill
-from splitbrain.nemesis.injection.packet_count import PacketCount
+from splitbrain.nemesis.injection.moments import Moments
 from splitbrain.systems.node import ClientNode, Message
 from splitbrain.systems.storage import Disk, kind_of_write
 
-from ..actions import PacketArrived
-from ..nodes.host import SEND, Host
+from ..actions import MomentCame
+from ..nodes.host import Host
 from ..nodes.links import Link, Parcel, chance, pick, send_order
+from .handler_moments import HandlerMoments
 from .loop import CALL, MESSAGE, TIMER, Loop
 from .old_messages import OldDatagrams, OldMessages, Received
 from .redelivery import Redelivery, Sent
@@ -36,9 +37,6 @@ POWER_FAILURE_PROBABILITY = 3 / 4
 """The fraction of a service's kills that also stop its machine. Otherwise, its kernel still sends buffered data."""
 _POWER_FAILURE_KEY = -2
 """The key that separates the power failure draw from the draws for lost writes."""
-
-HandlerFilter = Callable[[Host, object, str | None], bool]
-"""Receives a server that has just run a handler, the handler's event, and its sender if it is a message."""
 
 
 class Simulator(Loop):
@@ -70,23 +68,16 @@ class Simulator(Loop):
             self._write_watch = WriteWatch(self._hosts.values(), describe)
             self._hooks.append(self._trigger_between_writes)
 
-    def listen(self, count: PacketCount) -> None:
-        """Report each message between servers to `count` from now on, with the messages that its handler sends."""
-        count.servers = self.states
-        self._hooks.append(partial(self._count_message, count))
+    def listen(self, moments: Moments) -> None:
+        """Report each handler of a server to `moments` from now on."""
+        is_moment = HandlerMoments(moments, self.states).is_moment
 
-    @contextmanager
-    def stopping_at(self, is_end: HandlerFilter) -> Iterator[None]:
         def hook(host: Host, event: object) -> None:
             _, _, _, sender, _, _ = self._pending[-1]
-            if is_end(host, event, sender):
-                self.reports.append(PacketArrived())
+            if is_moment(host, event, sender, self.now):
+                self.reports.append(MomentCame())
 
         self._hooks.append(hook)
-        try:
-            yield
-        finally:
-            self._hooks.remove(hook)
 
     @property
     def states(self) -> Mapping[str, Host]:
@@ -266,20 +257,6 @@ class Simulator(Loop):
             self._writes = writes
             self._faults.fire_in_writes(writes.name, writes.seen, host)
             self._writes = None
-
-    def _count_message(self, count: PacketCount, host: Host, event: object) -> None:
-        """The hook of `listen`. It notifies the runner when `count` reaches its target."""
-        sends_by_receiver = {output[1].dst: output[2] for output in host.outputs if output[0] == SEND}
-        if not sends_by_receiver.keys() <= count.servers.keys():  # It sends to a client.
-            count.responder = host.name
-        _, _, _, src, subject, sent = self._pending[-1]
-        # Count only handlers of a message from another server.
-        if subject is not event or src is None or src == host.name or src not in count.servers:
-            return
-        if sends_by_receiver.keys() == {src} and (reply := type(sends_by_receiver[src]).__name__) not in count.replies:
-            count.replies.append(reply)
-        if count.record_delivery(src, host.name, sent, sends_by_receiver):
-            self.reports.append(PacketArrived())
 
     def _replay_old_messages(self, host: Host, event: object) -> None:
         """The hook of reactive `old-messages` faults: resend old messages to the host, and perhaps drop a new one."""

@@ -110,8 +110,8 @@ class InlineWorker:
         request = pickle.loads(data)
         if isinstance(request, Call):
             return Call(request.function, self._with_own_dial(request.sites))
-        invocation, site, renew = request  # `renew` asks for a new connection first.
-        return invocation, site and self._with_own_dial(site), renew
+        invocation, site, *flags = request
+        return invocation, site and self._with_own_dial(site), *flags
 
     def _with_own_dial(self, sites: Any) -> Any:
         """Return a copy of a site, or of nested site lists, that connects from this worker's machine."""

@@ -156,13 +156,8 @@ class Relay:
         self._connect(handover, [near, far], machine, self._timers.now)
         return handover.end
 
-    def listen(self, src: str, dst: str, listener: Callable[[int], None] | None) -> None:
-        """Call `listener` with the send time of each data packet that is delivered."""
+    def listen(self, src: str, dst: str, listener: Callable[[int, bool], None]) -> None:
         self._wire(src, dst).listen(listener)
-
-    def listen_to_sends(self, src: str, dst: str, listener: Callable[[int], None]) -> None:
-        """Like `listen`, but as each packet is sent."""
-        self._wire(src, dst).listen_to_sends(listener)
 
     def cut(self, src: str, dst: str, unit: int) -> None:
         self._wire(src, dst).cut(unit)
@@ -182,7 +177,7 @@ class Relay:
         self._loop.cut_power(int.from_bytes(self._addresses[node]))
         self._tracer.clear_memory(socket.inet_ntoa(self._addresses[node]))
         self._without_power.add(node)
-        for (src, dst), wire in self._wires.items():
+        for (src, dst), wire in sorted(self._wires.items()):  # A walk creates them in another order.
             if src == node != dst:
                 wire.lose_unsent()
             elif dst == node != src:
@@ -192,7 +187,7 @@ class Relay:
         """Make a powered-off node reachable again. It has no state for its earlier connections."""
         if node in self._without_power:
             self._without_power.remove(node)
-            for (_, dst), wire in self._wires.items():
+            for (_, dst), wire in sorted(self._wires.items()):
                 if dst == node:
                     wire.set_power(True)
 

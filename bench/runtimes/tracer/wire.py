@@ -87,8 +87,7 @@ class Wire(Link):
         """Whether the receiving machine has power."""
         self._is_pacing = False
         """Whether a timer is pending to release more bytes, at the limited rate that follows a hold."""
-        self._listener: Callable[[int], None] | None = None
-        self._send_listener: Callable[[int], None] | None = None
+        self._listener: Callable[[int, bool], None] | None = None
         self._backoffs: dict[int, int] = {}
         """The next retransmission time for each receiver whose packets are waiting after a partition."""
         self._passes: Callable[[Wire, Packet], bool] | None = None
@@ -104,14 +103,9 @@ class Wire(Link):
         """The packets held by a fault."""
         return self._queue
 
-    def listen(self, listener: Callable[[int], None] | None) -> None:
-        """Call `listener` with the send time of each delivered data packet. This does not affect the run."""
+    def listen(self, listener: Callable[[int, bool], None]) -> None:
+        """Call `listener` with the time of each data packet that is sent, and whether the wire is open."""
         self._listener = listener
-        self._update_loop()
-
-    def listen_to_sends(self, listener: Callable[[int], None]) -> None:
-        """Like `listen`, but as each packet is sent. A cut that begins then still stops the packet."""
-        self._send_listener = listener
         self._update_loop()
 
     def intercept(self, passes: Callable[[Wire, Packet], bool]) -> None:
@@ -181,8 +175,8 @@ class Wire(Link):
 
     def depart(self, receiver: int, flag: int, data: bytes, sent: int) -> int | None:
         """Return the departure time, or None if lost. This method and the next three implement `WireHooks`."""
-        if data and self._send_listener is not None:
-            self._send_listener(sent)
+        if data and self._listener is not None:
+            self._listener(sent, not self.is_blocked)
         due = self.due(len(data), sent)
         if due is None:
             self._lose(Packet(receiver, flag, data, sent))
@@ -230,11 +224,9 @@ class Wire(Link):
             if not self.stops() and self._has_power:
                 self._loop.record(self.number, datagram)  # Adds it to the run's hash.
                 deliver()
-                if self._listener is not None:
-                    self._listener(sent)
 
-        if self._send_listener is not None:
-            self._send_listener(sent)
+        if self._listener is not None:
+            self._listener(sent, not self.is_blocked)
         if (due := self.due(len(datagram), sent, is_datagram=True)) is not None:
             self._timers.call(max(due + self._loop.latency(self.number), sent) - self._timers.now, arrive)
 
@@ -245,8 +237,8 @@ class Wire(Link):
 
     def _update_loop(self) -> None:
         """Tell the native loop whether it must call `depart` and `arrive` for this wire's packets."""
-        sees_arrivals = self._may_delay or self._listener is not None or self._passes is not None
-        sees_departures = bool(self._rules) or self._send_listener is not None
+        sees_arrivals = self._may_delay or self._passes is not None
+        sees_departures = bool(self._rules) or self._listener is not None
         self._loop.set_faults(self.number, self.is_blocked, sees_departures, sees_arrivals)
 
     def _lose(self, packet: Packet) -> None:
@@ -313,8 +305,6 @@ class Wire(Link):
 
     def _deliver(self, packet: Packet) -> None:
         self._loop.deliver(self.number, packet.receiver, packet.flag, packet.data, packet.sent)
-        if packet.data and self._listener is not None:
-            self._listener(packet.sent)
 
 
 def _next_attempt(packet: Packet, now: int) -> int:

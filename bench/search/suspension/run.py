@@ -11,8 +11,8 @@ from splitbrain.reports.model.failure import failure_of
 from ...definition.test import Test
 from ...pipeline.run import RunResult
 from ...runner.preparation import plan_of
-from ..churn.run import has_tested_little
 from ..search_run import MAX_QUOTED_CHARS, SearchRun
+from ..walks import has_tested_little
 from .localization import likeliest_site, localize_race
 
 

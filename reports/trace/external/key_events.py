@@ -271,11 +271,9 @@ def _required_faults(observed: ExternalTimeline, until: int) -> Selected:
     for fault in localized or faults[-1:]:
         if fault.family in KILLS and fault.location:
             yield from _calls_around(observed, fault, fault.location.server)
-    # Faults that ended long ago matter if shrinking could remove none, or if each prepared the next (quorum churn).
+    # Faults that ended long ago matter if shrinking could remove none, or if each prepared the next (a walk).
     if observed.is_minimal:
         yield from ((fault.ref, KeyEventReason("required fault", IMPORTANT)) for fault in faults)
-    elif observed.is_scripted and observed.run.record.place:
-        yield from ((fault.ref, KeyEventReason("in the fault sequence", ESSENTIAL)) for fault in faults)
     elif observed.is_scripted:
         yield from ((fault.ref, KeyEventReason("earlier fault", CONTEXT)) for fault in faults[-MAX_EARLIER_FAULTS:])
 
@@ -297,7 +295,7 @@ def _recoveries(observed: ExternalTimeline, faults: dict[InjectedFault, KeyEvent
     """Select the ends of blocking faults, and the restarts after disk errors.
 
     An end gets the rank of its fault, so that no output shows activity on a server that still appears to be stopped.
-    In quorum churn, a partition that the next one replaces needs no end.
+    In a walk, a partition that the next one replaces needs no end.
     """
     partition_starts = {fault.start for fault in faults if fault.family == "partition"}
     for fault, reason in faults.items():

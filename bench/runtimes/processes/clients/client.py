@@ -15,7 +15,7 @@ from typing import Any
 from msgspec.structs import astuple
 
 from splitbrain.errors import ContractError, SplitbrainError
-from splitbrain.histories.event import Invocation
+from splitbrain.histories.event import DirectInvocation, Invocation
 from splitbrain.support.tracebacks import is_programming_error
 from splitbrain.systems.database import Site
 
@@ -77,7 +77,7 @@ class Client:
             self._start()
         site = self._contact()
         changed_site = None if site is self._site else packed(site)
-        request: OperationRequest = astuple(op), changed_site, self._must_reconnect
+        request: OperationRequest = astuple(op), changed_site, self._must_reconnect, isinstance(op, DirectInvocation)
         self._pending_operation = op.operation
         self._site = site
         self._must_reconnect = False

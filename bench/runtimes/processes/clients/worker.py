@@ -31,7 +31,7 @@ from typing import Any, Final, NamedTuple
 from tblib import Traceback
 
 from splitbrain.errors import BenchError, ContractError, SplitbrainError
-from splitbrain.histories.event import Invocation, with_pause
+from splitbrain.histories.event import DirectInvocation, Invocation, with_pause
 from splitbrain.histories.operation import Outcome, Value
 from splitbrain.support.standard_output import ignore_output_errors
 from splitbrain.systems import database as databases
@@ -69,8 +69,9 @@ class WorkerLocation(NamedTuple):
     """Its address under the tracer."""
 
 
-type OperationRequest = tuple[tuple[Any, ...], Site | None, bool]
-"""An operation request: the `Invocation` fields, the site if it has changed, and whether to reconnect.
+type OperationRequest = tuple[tuple[Any, ...], Site | None, bool, bool]
+"""An operation request: the `Invocation` fields, the site if it has changed, whether to reconnect, and whether it is
+direct.
 
 Requests and responses are plain tuples, because pickling a class takes longer than pickling all their values.
 """
@@ -208,8 +209,9 @@ def serve(
 
 def execute_request(request: OperationRequest, session: Session) -> OperationResponse:
     """Execute the requested operation, and return its response."""
-    (operation, process, f, key, op_input, time, node, *pause), site, renew = request  # `pause` is optional.
-    op = Invocation(operation=operation, process=process, f=f, key=key, input=op_input, time=time, node=node)
+    (operation, process, f, key, op_input, time, node, *pause), site, renew, is_direct = request  # An optional pause.
+    op_class = DirectInvocation if is_direct else Invocation
+    op = op_class(operation=operation, process=process, f=f, key=key, input=op_input, time=time, node=node)
     if site is not None:
         session.site = _unpacked(site)
     if renew:

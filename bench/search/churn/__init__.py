@@ -1,1 +1,0 @@
-"""Quorum churn repeatedly changes which servers can form a majority. Start at strategy.py."""

@@ -1,1 +1,0 @@
-"""The search strategy that runs dense walks (bench/dense/)."""

@@ -1,1 +1,0 @@
-"""The search strategies that run narrow and combined walks (bench/runner/walks/)."""

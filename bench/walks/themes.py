@@ -1,0 +1,226 @@
+"""The probabilities of the moves of a walk.
+
+A deep bug needs several matching steps in a row, and most other faults destroy its setup. So consecutive steps have a
+*theme* with only a few kinds of steps. That finds such bugs about ten times as often as one mix of all kinds.
+
+Failures are stored as plain faults and requests, so changing these numbers does not affect stored runs.
+"""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+from typing import Final
+
+type Slot = Mapping[str, float]
+"""Alternative lists of moves, with their weights. In each, `{leave}` and `{crash}` stand for a verb of the theme."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Theme:
+    """A step takes one alternative from each slot, of those that the system allows.
+
+    Attributes:
+        share: Its relative number of steps for Python code, and for external programs, whose steps cost far more.
+        needs: Moves without which it is pointless.
+        weather: The probability that all its steps have each of these moves.
+    """
+
+    share: tuple[float, float]
+    needs: str
+    slots: tuple[Slot, ...]
+    leave: Slot = field(default_factory=lambda: {"isolate": 1})
+    crash: Slot = field(default_factory=lambda: {"restart": 2, "power": 1})
+    weather: Slot = field(default_factory=dict)
+
+
+ELECTS: Final = "bridge any"
+"""This move needs a majority that takes over after a partition."""
+HIDING: Final[Slot] = {"": 2, "hide": 2, "trap": 0.5}
+SOME_ADMINISTRATION: Final[Slot] = {"": 6, "administer leader": 1}
+SHORT_ENDINGS: Final[Slot] = {"watch election, wait": 1, "watch response, serve": 3, "serve, burst 5": 1}
+
+COMPOUND: Final = Theme(
+    share=(1, 6),
+    needs="",
+    leave={"isolate": 1, "reject": 2, "kill": 1, "pause": 1, "deafen": 1, "mute": 1, "cut": 0.7, "hold": 0.3},
+    crash={"restart": 3, "power": 2, "stall": 1},
+    slots=(
+        {"": 5, "linger": 3, "write leader, linger": 2, "lose-response": 1.5},
+        {"": 6, "{crash} actor": 1.5, "{crash} peer": 0.5, "{crash} follower": 1, "{crash} followers": 0.5,
+         "{crash} leader": 0.5, "{crash} all": 0.5},
+        {"": 3, "restart degraded": 2},
+        {"": 7, "administer leader": 1.5, "administer any": 0.5},
+        {"heal, {leave} leader": 4, "heal, {leave} follower": 2.5, "heal, {leave} actor": 1.5, "heal, {leave} peer": 0.5,
+         "heal, {leave} leaders": 0.3, "{leave} any": 0.7, "heal": 1.5, "": 1},
+        {"": 1, "jump all": 1},
+        {"": 12, "fail-disk any": 1},
+        {"": 2, "requests 3": 3},
+        {"": 3, "count 60": 3, "watch election": 0.5, "watch rare": 0.5, "restart writer": 1, "power writer": 1,
+         "fail-disk writer": 0.5},
+        {"serve, burst 10": 3, "serve, burst 10, rest, burst 1": 1},
+    ),
+    weather={"reorder": 0.2},
+)  # fmt: skip
+"""Several kinds of faults meet each other, and the servers in the middle of their work."""
+
+CATCH_UPS: Final = Theme(
+    share=(1, 2.5),
+    needs="isolate any",
+    leave={"reject": 4, "kill": 2, "isolate": 0.5},  # A partition that only delays messages causes no catch-up.
+    slots=(
+        {"heal, {leave} follower, serve, burst 10, burst 20": 3, "heal, {leave} leader, requests 3, serve, burst 20": 1},
+        {
+            "heal, count 20, rest, {crash} victim": 3,
+            "heal, count 20, rest, linger": 1,
+            "heal, {crash} writer, rest": 3,
+            "heal, fail-disk writer, rest": 1.5,
+        },
+        {"": 2, "count 20, rest, {crash} victim": 1, "{crash} writer, rest": 1},
+        {"serve": 1, "{leave} leader, serve": 1},
+        {"": 2, "{crash} survivor, serve": 0.7},
+    ),
+)  # fmt: skip
+"""A server returns, and fails while it catches up. Then the majority depends on it."""
+
+DAMAGED_FILES: Final = Theme(
+    share=(0.5, 2),
+    needs="restart any",
+    crash={"power": 1, "stall": 2},
+    slots=(
+        {"fail-disk writer": 2, "fail-disk leader": 1, "{crash} writer": 1, "{crash} any": 1, "{crash} all": 0.5},
+        {"serve, burst 10, heal, serve, burst 5": 1},
+        {"": 1, "restart degraded": 2},
+        {"": 1, "{leave} leader, serve, heal": 2},
+    ),
+)
+"""Writes fail or are torn, and servers then restart and lead with what is left."""
+
+CUT_LINKS: Final = Theme(
+    share=(0.5, 2),
+    needs=ELECTS,
+    crash={"restart": 1},
+    slots=(
+        {"heal, serve, cut leader, rest": 4, "heal, serve, hold leader, rest": 1},
+        {"{crash} follower": 2, "jump all": 3, "requests 3": 1},
+        {"": 1, "deafen leader": 1, "isolate leader": 3},
+        {"requests 2, serve": 1},
+    ),
+)
+"""A leader loses touch with only some servers, so that another may take over while its lease still holds."""
+
+ADMINISTRATION: Final = Theme(
+    share=(1, 2.5),
+    needs="administer any",
+    leave=COMPOUND.leave,
+    slots=(
+        {"heal, serve": 3, "heal, {leave} follower, serve, burst 5": 1},
+        {"administer leader": 4, "administer any": 1},
+        {"": 3, "count 10, rest": 2},
+        {"{leave} leader": 5, "{leave} actor": 1, "{leave} peer": 1, "{crash} actor": 1, "": 1},
+        {"": 1, "requests 2, linger, heal": 1},
+        {"serve, burst 3": 1},
+    ),
+)
+"""Faults interrupt administrative operations, and often end before the failover has finished."""
+
+FAILOVERS: Final = Theme(
+    share=(5, 2),
+    needs=ELECTS,
+    slots=(
+        {"heal, {leave} actor": 12, "heal, {leave} follower": 1},
+        {"": 8, "{crash} survivor": 1},
+        SOME_ADMINISTRATION,
+        {"requests 1": 1, "requests 2": 1, "requests 4": 1},
+        HIDING,
+        {"watch election, wait": 8, "watch response, serve": 10, "watch rare, serve, burst 5": 2, "serve, burst 5": 1},
+    ),
+)
+"""Each leader leaves just as it is elected or commits, which leaves conflicting logs."""
+
+DIVERGED_LOGS: Final = replace(
+    FAILOVERS,
+    share=(0.5, 1),
+    slots=(FAILOVERS.slots[0], {"": 3, "{crash} survivor": 2}, {"requests 12": 1}, *FAILOVERS.slots[-2:]),
+)
+"""An isolated leader logs more entries than its successors overwrite, and servers restart before their logs grow."""
+
+RECOVERIES: Final = Theme(
+    share=(12, 0.5),
+    needs="isolate any",
+    slots=(
+        {"": 5, "linger": 1},
+        {"heal, {leave} actor": 3, "heal, {leave} leader": 2, "heal, {leave} follower": 2},
+        {"": 10, "{crash} survivor": 4, "{crash} actor": 3, "{crash} all": 1},
+        SOME_ADMINISTRATION,
+        {
+            "watch election, wait": 5,  # Requests may cover up a rare state.
+            "requests 2, watch election, wait": 2,
+            "requests 2, watch response, serve": 3,
+            "requests 2, watch rare, serve, burst 20": 4,
+            "requests 2, hide, watch rare, serve, burst 20": 4,
+            "requests 2, serve, burst 20": 2,
+        },
+    ),
+)
+"""Servers lag, catch up and restart, mostly just after rare code such as a compaction."""
+
+RETRIES: Final = replace(RECOVERIES, share=(3, 0.5), needs="hide, lose-responses", weather={"lose-responses": 1})
+"""Most responses are lost, so clients repeat requests that were executed before a recovery."""
+
+LOST_QUORUMS: Final = Theme(
+    share=(2, 0.2),
+    needs=f"{ELECTS}, kill followers",
+    slots=(
+        {"": 3, "write leader, linger, kill followers, wait, heal": 2},
+        {"": 2, "heal, {leave} actor": 1, "heal, {leave} follower": 3},
+        {"requests 2": 1},
+        HIDING,
+        SHORT_ENDINGS,
+    ),
+)
+"""A leader outlives all its followers, and may resume with outdated state."""
+
+COMPETING_LEADERS: Final = Theme(
+    share=(3, 1.5),
+    needs=ELECTS,
+    slots=(
+        {
+            "heal, bridge any": 3,
+            "heal, serve, rest, bridge leader, race": 1.5,  # Logs must converge, or only one candidate could win.
+            "heal, serve, rest, bridge leader, restart leader": 1.5,
+            "heal, {leave} actor": 2,
+            "heal, {leave} follower": 1,
+        },
+        {"requests 2": 1},
+        {"": 1, "watch reply, wait, restart actor": 9},
+        SHORT_ENDINGS,
+    ),
+    weather={"reorder": 0.5},
+)
+"""Two majorities overlap in one server, which must remember its promises."""
+
+STALE_MESSAGES: Final = Theme(
+    share=(4.5, 1),
+    needs="isolate any, redeliver",
+    slots=(
+        {"": 2, "linger": 1},
+        {"": 2, "heal, {leave} actor": 3, "heal, {leave} follower": 2},
+        SOME_ADMINISTRATION,
+        {"requests 3": 1},
+        SHORT_ENDINGS,
+    ),
+    weather={"redeliver": 0.8, "redeliver-often": 0.3, "duplicate": 0.5},
+)
+"""A minority keeps receiving requests, and repeated messages may convince it that it is a majority."""
+
+LOSSY: Final = replace(COMPOUND, share=(3, 0.3), weather={"lose": 0.3, "delay": 0.3, "duplicate-requests": 0.5})
+"""Compound faults on a bad network."""
+
+HOT_KEY: Final = Theme(
+    share=(1, 0.3), needs="reorder", slots=({"heal, hammer 15": 1},), weather={"reorder": 1, "lose": 1}
+)
+"""Reads overtake a write, which exposes a quorum read that does not write its value back."""
+
+THEMES: Final = (
+    *(COMPOUND, CATCH_UPS, DAMAGED_FILES, CUT_LINKS, ADMINISTRATION, FAILOVERS, DIVERGED_LOGS, RECOVERIES, RETRIES),
+    *(LOST_QUORUMS, COMPETING_LEADERS, STALE_MESSAGES, LOSSY, HOT_KEY),
+)

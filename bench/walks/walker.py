@@ -1,0 +1,192 @@
+"""Performs the steps of a walk, on any kind of system.
+
+A step is a list of *moves* (moves.py). For example, `heal, isolate actor, requests 2, watch election, wait` brings all
+servers back, cuts off the one at which the last step ended, sends up to two requests, and runs until another server is
+elected. That server is the next step's *actor*.
+
+A walk ends with an *audit*, which looks for damage that no request has met. If clients are not served without faults,
+the walk stops, and leaves the verdict to the liveness check.
+
+Methods that wait are coroutines: read `yield from` as `await`.
+"""
+
+from collections.abc import Sequence
+from dataclasses import replace
+from random import Random
+from typing import Final
+
+from splitbrain.nemesis.injection.moments import Moments
+from splitbrain.nemesis.search_tuning import DOWNTIME_NS, INSTANT_NS, RECOVERY_TIMEOUT_NS
+from splitbrain.nemesis.walk_steps import WalkStep
+from splitbrain.support.units import MILLISECOND
+from splitbrain.systems.system import System
+
+from ..definition.generators import Request
+from ..definition.test import Test
+from ..definition.workload import Calls, Workload
+from ..runner.controllers.stepped import Steps
+from ..runner.fault_phase import contacts_of
+from ..runner.progress import Extent
+from ..runner.requests.read_only import reads_of
+from .abilities import abilities_of
+from .cluster import NO_MOMENT, Cluster, Pace
+from .driver import Clients, Driver
+from .moves import MOVES, WEATHER, Scope
+from .operations import Operations
+from .traffic import Attempt, Traffic
+
+POLL_NS: Final = 50 * MILLISECOND
+UNSYNCED_STARTS: Final = 0.1
+"""The share of steps that do not let the actor's last handler sync its writes and send its messages."""
+
+
+class Walker(Driver):
+    def __init__(
+        self, test: Test, system: System, workload: Workload, calls: Calls, steps: Sequence[WalkStep], first_unit: int
+    ) -> None:
+        model = system.fault_model
+        self._abilities = abilities = abilities_of(test)
+        has_routing = any("routing" in group.traits for group in abilities.values())
+        contacts = [""] * test.clients if has_routing else contacts_of(test, system)
+        random = Random()  # Each step seeds it, so that removing one does not change the choices of the others.
+        pace = Pace(model, test.timeout)
+        if system.lab:  # A kit cannot know the solution's election timeout.
+            pace.max_wait = max(pace.max_wait, test.timeout)
+        clients = Clients(lambda call, update: traffic.update(call, update))
+        super().__init__(test, first_unit, pace.max_wait, clients, _closing_requests(calls, contacts))
+
+        self.moments = Moments(random)
+        cluster = Cluster(self, self.moments, abilities, model, random)
+        operations = Operations(calls, reads_of(workload, calls), random)
+        traffic = Traffic(self, cluster, self.moments, pace, operations, calls, system, contacts, random)
+        self._scope = Scope(self, cluster, traffic, self.moments, pace, model, random)
+        self._walk = steps
+        self._outdated = [*cluster.group_of] if test.upgrade else []
+        """The servers that still run the old version."""
+        self._start_limit = max(model.liveness or 0, RECOVERY_TIMEOUT_NS)
+
+    @property
+    def extent(self) -> Extent:
+        return Extent(len(self.step_starts), len(self._walk), "steps")
+
+    def _run_steps(self) -> Steps:
+        self._scope.random.seed(0)
+        yield from self.sleep(INSTANT_NS)
+        if not (yield from self._scope.traffic.serve(self._start_limit)):
+            return
+        self._scope.pace.elections.clear()  # The first election may be unlike the others.
+        for number, step in enumerate(self._walk):
+            if not ((yield from self._upgrade(number / len(self._walk))) and (yield from self._perform(step))):
+                return
+        yield from self._audit()
+
+    def _perform(self, step: WalkStep) -> Attempt:
+        """Return False if clients are not served, even without faults."""
+        scope, moments = self._scope, self.moments
+        cluster, random = scope.cluster, scope.random
+        random.seed(step.seed)
+        self.step_starts.append(self.now)
+        group = self._abilities.get(step.group) or cluster.group_of[scope.traffic.home]
+        if group is not cluster.group or not moments.reached:
+            moments.actor = moments.peer = ""
+        cluster.group, cluster.moment, cluster.recently_absent = group, NO_MOMENT, cluster.absent
+        yield from self._stop_watching()
+        scope.traffic.begin_step()
+
+        moves = step.split()
+        self._end_weather(but={verb for verb, _ in moves})
+        for verb, argument in moves:
+            move = MOVES[verb]
+            cluster.move = verb
+            if moments.reached and (move.families or verb == "heal"):  # Later waits run their course again.
+                yield from self._stop_watching()
+            if move.is_possible(group, group.tolerated):  # The fault model decides, as for any other fault.
+                yield from move.run(scope, argument) or ()
+            if verb == "serve" and not (scope.traffic.is_served or moments.reached):
+                return (yield from self._restore_service())
+        yield from self.sleep(INSTANT_NS)
+        return True
+
+    def _stop_watching(self) -> Steps:
+        """If the moment has come, a Python node usually syncs the writes of that handler and sends its messages."""
+        moments = self.moments
+        if moments.reached:
+            self._scope.cluster.moment = moments.reached
+            sync_left = moments.sync_end(moments.actor) - self.now
+            if sync_left > 0 and self._scope.random.random() >= UNSYNCED_STARTS:
+                yield from self.sleep(sync_left + INSTANT_NS)
+        moments.watch("", (), self.now)
+
+    def _restore_service(self) -> Attempt:
+        """End all faults. A server may refuse requests after disk errors, so restart it if that is not enough."""
+        scope = self._scope
+        self.moments.watch("", (), self.now)
+        self._end_weather()
+        scope.cluster.heal()
+        if scope.cluster.degraded:
+            if (yield from scope.traffic.serve(scope.pace.patience)):
+                return True
+            yield from self._restart("restart", "degraded")
+        return (yield from scope.traffic.serve(self._max_wait))
+
+    def _audit(self) -> Steps:
+        """Read every key in the remaining majority, and again after all servers have returned and restarted."""
+        scope = self._scope
+        self.moments.watch("", (), self.now)
+        self._end_weather()
+        if (yield from scope.traffic.serve(scope.pace.patience)):
+            yield from scope.traffic.read_all_keys()
+        if not ((yield from self._restore_service()) and (yield from self._upgrade(1))):
+            return
+        yield from self.sleep(scope.pace.brief)
+        for group in self._abilities.values():
+            scope.cluster.group = group
+            restarts = [verb for verb in ("power", "restart") if MOVES[verb].is_possible(group, group.selected)]
+            if restarts:
+                yield from self._restart(restarts[0], "all")
+        yield from self._restore_service()
+
+    def _restart(self, verb: str, target: str) -> Steps:
+        self._scope.cluster.move, self._scope.cluster.moment = verb, NO_MOMENT
+        yield from MOVES[verb].run(self._scope, target) or ()
+
+    def _end_weather(self, but: set[str] | None = None) -> None:
+        weather = self._scope.weather
+        for name in WEATHER:
+            if name in weather and name not in (but or ()):
+                self.end_fault(weather.pop(name))
+
+    def _upgrade(self, progress: float) -> Attempt:
+        """Upgrade the servers that are due. Each mix of versions gets an equal share of the walk, from one new on."""
+        cluster = self._scope.cluster
+        server_count = len(cluster.group_of)
+        while self._outdated and server_count - len(self._outdated) <= progress * server_count:
+            if not ((yield from self._restore_service()) and (yield from self._await_restarts())):
+                return False
+            self.start_fault(DOWNTIME_NS, family="upgrade", on=self._outdated.pop(0))
+            cluster.disturbed_at = self.now
+            yield from self.sleep(DOWNTIME_NS)
+            yield from self._await_restarts()
+        return True
+
+    def _await_restarts(self) -> Attempt:
+        """Poll, because a server that becomes ready does not wake the runner."""
+        cluster, deadline = self._scope.cluster, self.now + self._start_limit
+        while self.now < deadline:
+            yield from self.sleep(POLL_NS)
+            if all(map(cluster.is_serving, cluster.group_of)):
+                return True
+        return False
+
+
+def _closing_requests(calls: Calls, contacts: Sequence[str]) -> list[Request]:
+    """Return the final requests, and a probe of each kind for each server's first client.
+
+    A recording must list them, because their values depend on the earlier requests. If the final requests depend on
+    responses, there are none: such a walk has the usual recovery, and is stored as its steps.
+    """
+    if not isinstance(calls.final, tuple):
+        return []
+    threads = [contacts.index(server) for server in dict.fromkeys(contacts)]
+    probes = [replace(probe(), thread=thread) for thread in threads for probe in calls.probes]
+    return [*calls.final, *probes]
