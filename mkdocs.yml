@@ -55,6 +55,7 @@ nav:
       - reference/commands.md
       - reference/campaigns.md
       - reference/faults.md
+      - reference/walks.md
       - reference/disks.md
       - reference/workloads.md
       - reference/simulator.md

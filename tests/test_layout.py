@@ -70,15 +70,13 @@ PRODUCT_TESTS = {
             "systems/traits.py",
             "systems/stores/declare.py",
             "systems/stores/process_channel.py",
-            "bench/runner/churn/plan.py",
-            "bench/search/churn/planning.py",
             "bench/search/scheduler.py",
         },
     ),
     "an application": (
         r"\.application\b|is_application\b",
         ("bench/applications/",),
-        {"systems/traits.py", "systems/groups.py", "systems/external/declare.py", "bench/search/churn/planning.py"},
+        {"systems/traits.py", "systems/groups.py", "systems/external/declare.py", "bench/search/walks.py"},
     ),
     "a mode's name": (
         r'\b(world|mode) (==|!=|in|not in) \(?(None, )?("(simulated|real|local|remote)"|RUNNING|\*MODES)',

@@ -29,7 +29,7 @@ class Annotations:
         has_tested_kinds: Whether it showed that for every kind of fault.
         required_fault_count: How many faults at crash or suspension points the failure required before shrinking.
         anomaly: The original run's anomaly name, which a shrunk run keeps.
-        location: The `RunRecord.place` of the churn run from which this run was shrunk.
+        location: The `RunRecord.place` of the run from which this run was shrunk.
         client_impact: The outcome of the search for a client-visible violation (`RunRecord.carried_on`).
         warnings: The warnings of the search that found the run.
         ignored: The failures that this search ignored (`RunRecord.ignored`).

@@ -5,7 +5,7 @@ a file is renamed      the crash point is gone    use the current crash points
 one more random draw   another server leads       permute the servers
 a longer timeout       a fault ends too early     stretch all times
 another timer period   a fault misses its window  rescale all times, and use other seeds
-one more message       the scenario falls apart   run the unshrunk test with other seeds, or other dense walks
+one more message       the scenario falls apart   run the unshrunk test, or its walk's steps, with other seeds
 
 A *site* is the name of a crash or suspension point. A shrunk test has explicit `requests`, and names its sites in the
 triggers of its `schedule`. A test from a search has a `plan` instead, which names them in `blamed`.

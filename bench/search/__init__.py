@@ -1,1 +1,1 @@
-"""Search strategies: random faults, crash points, quorum churn and thread suspension. Start at scheduler.py."""
+"""Search strategies: walks, crash points, random faults and thread suspension. Start at scheduler.py."""

@@ -76,14 +76,14 @@ class Rotation:
 
 STORES: Final = Rotation(
     first=(
-        *[WALK] * 12,
+        *[WALK] * 7,
         Variant("aimed"),
         Variant("stall"),  # If the servers have one thread, random faults replace it, and count as the run below.
+        Variant("aimed", knobs="low"),
+        BRIEF_LARGE_VALUES,
         Variant("drawn", knobs="default"),
         replace(WALK, appends=False),
         replace(WALK, servers=5),
-        Variant("aimed", knobs="low"),
-        BRIEF_LARGE_VALUES,
     ),
     later=(Variant("aimed", appends=True), Variant("aimed", large_values=True), RANDOM_APPENDS, RANDOM),
     # Most storage bugs show in the first few crash-point runs, but other bugs take hundreds of steps.
@@ -113,8 +113,8 @@ APPLICATIONS: Final = Rotation(
 """Applications begin with random faults, because their other runs are charged extra (cost_accounting.py)."""
 
 LABS: Final = Rotation(
+    first=(WALK,) * 5,
     later=(
-        *[WALK] * 5,
         replace(WALK, servers=5),
         Variant("aimed"),
         Variant("aimed"),

@@ -140,7 +140,7 @@ class Walks(SearchStrategy):
             length = round(STEPS_OF_PROGRAMS * min(1 + state.ledger.first_start / SECOND, MAX_LENGTH_FACTOR))
             has_jumps = JUMP not in state.ledger.avoided and state.earlier_runs % JUMPS_EVERY == 1
             groups = abilities_of(test, without=() if has_jumps else ["clock.jump"])
-            test = with_steps(test, draw_steps(groups, length, test.seed, random, is_external=True))
+            test = with_steps(test, draw_steps(groups, length, test.seed, random))
         return PlannedRun(test, SearchCost("walk", tuple(chosen.items())))
 
 

@@ -99,7 +99,7 @@ def _unused(original: RunResult, test: Test, kinds: tuple[str, ...]) -> Iterator
 
 
 def _pinned(attempt: RunResult) -> Test:
-    """Churn and walks generate their requests, so they must be listed before any can change."""
+    """Walks generate their requests, so they must be listed before any can change."""
     if not (attempt.plan.walk or attempt.plan.steps):
         return attempt.test
     hints = hints_of(attempt)

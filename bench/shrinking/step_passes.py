@@ -36,7 +36,7 @@ def shrink_walk(attempts: ShrinkAttempts, seeds: int) -> None:
     if _steps(attempts.smallest):
         budget = BUDGET + BUDGET_PER_SEED * seeds
         with attempts.separate_budget(budget):
-            for seed_count in dict.fromkeys((0, min(FEW_SEEDS, seeds), seeds)):
+            for seed_count in sorted({0, FEW_SEEDS, seeds}):
                 while attempts.try_in_order(_excerpts(attempts.smallest), seed_count):
                     pass
         for reduction in (_fewer_steps, _fewer_moves, _fewer_steps) if seeds else (_fewer_steps, _fewer_moves):
@@ -66,8 +66,8 @@ def _excerpts(result: RunResult) -> Iterator[Test]:
     """Yield the last steps, and then those around the earlier operations. A write may be lost long before a read."""
     steps, failure = _steps(result), failure_of(result)
     ends = [len(steps)]
-    for op in failure.operations[:1] if failure else ():
-        ends.append(min(len(steps), 2 + len(steps) * op.invoked // max(1, failure.time if failure else 1)))
+    if failure is not None and failure.operations and failure.time:  # Steps take about equal times.
+        ends.append(min(len(steps), 2 + len(steps) * failure.operations[0].invoked // failure.time))
     for length in TAILS:
         for end in dict.fromkeys(ends):
             if length < len(steps):

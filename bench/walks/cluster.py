@@ -22,7 +22,7 @@ from .abilities import Abilities
 from .driver import Driver
 
 WRITER: Final = "writer"
-"""The target that is the server that makes one of the next few file system calls. Its fault begins just before that call."""
+"""The target that is whichever server makes one of the next few file system calls. Its fault precedes that call."""
 TARGETS: Final = (
     *("leader", "leaders", "follower", "followers", "all", "any"),
     *("actor", "peer", "victim", "survivor", "degraded", WRITER),
@@ -107,9 +107,9 @@ class Cluster:
             case "survivor":
                 return [self._one_that_stayed(members)]
             case "followers":
-                return others
+                return self._random.sample(others, len(others))  # The fault model may spare the later ones.
             case "all":
-                return [*members]
+                return self._random.sample(members, len(members))
             case "any":
                 return [self._random.choice([*self.group_of])]
             case "degraded":
@@ -157,8 +157,8 @@ class Cluster:
         if target == WRITER and self._model.traced:
             count = up_to(MAX_FILE_CALLS, self._random)
             self._moments.watch(FILE_CALL, self.suspects(), self._driver.now, count, at_call)
-        elif servers := self.servers(target):
-            self.inject(family, ",".join(servers), **fields)
+        else:
+            self.inject(family, ",".join(self.servers(target)), **fields)
 
     def heal(self) -> None:
         """End the faults. No packet passes before those that begin at the same instant."""
@@ -190,7 +190,7 @@ class Pace:
     """The times to which a walk scales its waits, in nanoseconds. It measures them, starting from the declared ones."""
 
     def __init__(self, model: FaultModel, timeout: int) -> None:
-        self.max_wait = 2 * model.failover if model.failover else RECOVERY_TIMEOUT_NS
+        self.max_wait = 3 * model.failover if model.failover else RECOVERY_TIMEOUT_NS
         self.latencies: deque[int] = deque(maxlen=9)
         """The durations of the last successful writes."""
         self.elections: list[int] = []
@@ -211,12 +211,12 @@ class Pace:
     def election(self) -> int:
         """The length of a failover that needs a timeout. It is the upper quartile, because a handover needs none."""
         lengths = sorted(self.elections) or [(self._failover or 2100 * MILLISECOND) // 3]
-        return lengths[len(lengths) * 3 // 4]
+        return min(lengths[len(lengths) * 3 // 4], self.max_wait // 3)
 
     @property
     def failover(self) -> int:
         """A time within which a connected majority very likely serves again."""
-        return self._failover or 3 * self.election
+        return self._failover or min(3 * self.election, self.max_wait // 3)
 
     @property
     def patience(self) -> int:

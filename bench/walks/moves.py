@@ -123,7 +123,7 @@ def _stop(family: str, walk: Scope, target: str) -> None:
     is_blocked = walk.model.traced and (cluster.degraded or not all(map(cluster.is_serving, cluster.group.members)))
     if is_blocked and "partition" in cluster.group.selected and len(cluster.group_of) > 1:
         _partition("isolate", walk, target, rejects=family == "kill")
-    elif servers:
+    else:
         cluster.inject(family, ",".join(servers), servers)
 
 
@@ -269,8 +269,7 @@ def _watch(walk: Scope, moment: str) -> None:
     """The backlog of a partition makes external servers reply and respond, which is none of these moments."""
     is_draining = walk.model.traced and moment != "rare"
     since = max(walk.driver.now, walk.cluster.healed_at + walk.pace.brief * is_draining)
-    has_rounds = walk.model.traced and moment in ("reply", "election")  # A pre-vote adds a round.
-    count = walk.random.choice((1, 1, 2)) if has_rounds else 1
+    count = walk.random.choice((1, 1, 2)) if moment == "reply" and walk.model.traced else 1  # A pre-vote adds one.
     walk.moments.watch(moment, walk.cluster.present, since, count)
 
 

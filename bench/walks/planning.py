@@ -7,7 +7,7 @@ from math import ceil
 from random import Random
 from typing import Final
 
-from splitbrain.nemesis.injection.moments import FILE_CALL, MOMENTS
+from splitbrain.nemesis.injection.moments import FILE_CALL
 from splitbrain.nemesis.walk_steps import WalkStep, split_moves
 
 from .abilities import Abilities
@@ -21,9 +21,7 @@ MIN_WEIGHT_FACTOR: Final = 0.2
 GOLDEN_RATIO: Final = (1 + 5**0.5) / 2
 
 
-def draw_steps(
-    groups: Mapping[str, Abilities], count: int, number: int, random: Random, *, is_external: bool = False
-) -> tuple[WalkStep, ...]:
+def draw_steps(groups: Mapping[str, Abilities], count: int, number: int, random: Random) -> tuple[WalkStep, ...]:
     """Draw the walk with this `number`. It uses only the fault types that the test selects and its groups tolerate.
 
     The themes of consecutive walks are spread evenly, because a short search would otherwise miss some by chance.
@@ -34,17 +32,18 @@ def draw_steps(
     for style in range(number * styles, (number + 1) * styles):
         [name] = random.choices(names, [len(groups[name].members) ** 2 for name in names])
         themes = [theme for theme in THEMES if _allows(groups[name], theme.needs)]
-        bounds = [*accumulate(theme.share[is_external] for theme in themes)]
+        bounds = [*accumulate(theme.share["routing" not in groups[name].traits] for theme in themes)]
         theme = themes[bisect(bounds, style * GOLDEN_RATIO % 1 * bounds[-1])]
         for moves in _style(theme, groups[name], random):
             steps.append(WalkStep(moves, random.getrandbits(20), name if len(groups) > 1 else ""))  # noqa: PERF401
     return tuple(steps[:count])
 
 
-def possible_pairs(groups: Mapping[str, Abilities]) -> tuple[tuple[str, str], ...]:
-    """Return each moment with each fault that any group allows."""
+def possible_pairs(groups: Mapping[str, Abilities], *, has_files: bool) -> tuple[tuple[str, str], ...]:
+    """Return each moment with each fault that any group allows. Only some faults can precede a file system call."""
     faults = [verb for verb in FAULT_MOVES if any(_allows(group, verb) for group in groups.values())]
-    return tuple(product((NO_MOMENT, *MOMENTS, FILE_CALL), faults))
+    at_calls = [(FILE_CALL, verb) for verb in faults if has_files and verb in ("restart", "power", "fail-disk")]
+    return (*product((NO_MOMENT, "election", "response", "packet", "rare"), faults), *at_calls)
 
 
 def has_faults(group: Abilities) -> bool:

@@ -19,7 +19,8 @@ class Theme:
     """A step takes one alternative from each slot, of those that the system allows.
 
     Attributes:
-        share: Its relative number of steps for Python code, and for external programs, whose steps cost far more.
+        share: Its relative number of steps if clients choose their server, and if each belongs to one. Only the
+            latter can be aimed at a server, which makes shorter scenarios pay.
         needs: Moves without which it is pointless.
         weather: The probability that all its steps have each of these moves.
     """
@@ -34,7 +35,7 @@ class Theme:
 
 ELECTS: Final = "bridge any"
 """This move needs a majority that takes over after a partition."""
-HIDING: Final[Slot] = {"": 2, "hide": 2, "trap": 0.5}
+HIDING: Final[Slot] = {"": 1, "hide": 1}
 SOME_ADMINISTRATION: Final[Slot] = {"": 6, "administer leader": 1}
 SHORT_ENDINGS: Final[Slot] = {"watch election, wait": 1, "watch response, serve": 3, "serve, burst 5": 1}
 
@@ -49,8 +50,8 @@ COMPOUND: Final = Theme(
          "{crash} leader": 0.5, "{crash} all": 0.5},
         {"": 3, "restart degraded": 2},
         {"": 7, "administer leader": 1.5, "administer any": 0.5},
-        {"heal, {leave} leader": 4, "heal, {leave} follower": 2.5, "heal, {leave} actor": 1.5, "heal, {leave} peer": 0.5,
-         "heal, {leave} leaders": 0.3, "{leave} any": 0.7, "heal": 1.5, "": 1},
+        {"heal, {leave} leader": 4, "heal, {leave} follower": 2.5, "heal, {leave} actor": 1.5,
+         "heal, {leave} peer": 0.5, "heal, {leave} leaders": 0.3, "{leave} any": 0.7, "heal": 1.5, "": 1},
         {"": 1, "jump all": 1},
         {"": 12, "fail-disk any": 1},
         {"": 2, "requests 3": 3},
@@ -67,7 +68,8 @@ CATCH_UPS: Final = Theme(
     needs="isolate any",
     leave={"reject": 4, "kill": 2, "isolate": 0.5},  # A partition that only delays messages causes no catch-up.
     slots=(
-        {"heal, {leave} follower, serve, burst 10, burst 20": 3, "heal, {leave} leader, requests 3, serve, burst 20": 1},
+        {"heal, {leave} follower, serve, burst 10, burst 20": 3,
+         "heal, {leave} leader, requests 3, serve, burst 20": 1},
         {
             "heal, count 20, rest, {crash} victim": 3,
             "heal, count 20, rest, linger": 1,
@@ -123,7 +125,7 @@ ADMINISTRATION: Final = Theme(
 """Faults interrupt administrative operations, and often end before the failover has finished."""
 
 FAILOVERS: Final = Theme(
-    share=(5, 2),
+    share=(7, 2),
     needs=ELECTS,
     slots=(
         {"heal, {leave} actor": 12, "heal, {leave} follower": 1},
@@ -131,20 +133,37 @@ FAILOVERS: Final = Theme(
         SOME_ADMINISTRATION,
         {"requests 1": 1, "requests 2": 1, "requests 4": 1},
         HIDING,
-        {"watch election, wait": 8, "watch response, serve": 10, "watch rare, serve, burst 5": 2, "serve, burst 5": 1},
+        {
+            "watch election, wait": 7,
+            "watch election, wait, count 6, wait": 2,  # The moment may be that of a pre-vote.
+            "watch response, serve": 10,
+            "watch rare, serve, burst 5": 2,
+            "serve, burst 5": 1,
+        },
     ),
 )
 """Each leader leaves just as it is elected or commits, which leaves conflicting logs."""
 
 DIVERGED_LOGS: Final = replace(
     FAILOVERS,
-    share=(0.5, 1),
+    share=(2, 1),
     slots=(FAILOVERS.slots[0], {"": 3, "{crash} survivor": 2}, {"requests 12": 1}, *FAILOVERS.slots[-2:]),
 )
 """An isolated leader logs more entries than its successors overwrite, and servers restart before their logs grow."""
 
+TRAPPED_CLIENTS: Final = Theme(
+    share=(3, 0),
+    needs=f"{ELECTS}, trap",
+    slots=(
+        {"": 2, "heal, serve, burst 2, requests 3, count 16, wait": 1},
+        {"heal, {leave} actor, trap, requests 2, watch election, wait": 1},
+        {"": 2, "count 12, wait": 1},
+    ),
+)
+"""Successive leaders get requests only once they are cut off. Some have time to spread their old entries."""
+
 RECOVERIES: Final = Theme(
-    share=(12, 0.5),
+    share=(10, 0.5),
     needs="isolate any",
     slots=(
         {"": 5, "linger": 1},
@@ -167,7 +186,7 @@ RETRIES: Final = replace(RECOVERIES, share=(3, 0.5), needs="hide, lose-responses
 """Most responses are lost, so clients repeat requests that were executed before a recovery."""
 
 LOST_QUORUMS: Final = Theme(
-    share=(2, 0.2),
+    share=(3, 0.2),
     needs=f"{ELECTS}, kill followers",
     slots=(
         {"": 3, "write leader, linger, kill followers, wait, heal": 2},
@@ -180,7 +199,7 @@ LOST_QUORUMS: Final = Theme(
 """A leader outlives all its followers, and may resume with outdated state."""
 
 COMPETING_LEADERS: Final = Theme(
-    share=(3, 1.5),
+    share=(4, 1.5),
     needs=ELECTS,
     slots=(
         {
@@ -191,12 +210,23 @@ COMPETING_LEADERS: Final = Theme(
             "heal, {leave} follower": 1,
         },
         {"requests 2": 1},
-        {"": 1, "watch reply, wait, restart actor": 9},
+        {"": 1, "watch reply, wait, restart actor": 3, "watch reply, wait, restart actor, requests 2, rest": 6},
         SHORT_ENDINGS,
     ),
     weather={"reorder": 0.5},
 )
 """Two majorities overlap in one server, which must remember its promises."""
+
+FORGOTTEN_ELECTIONS: Final = Theme(
+    share=(2, 0.7),
+    needs=f"{ELECTS}, restart any",
+    slots=(
+        {"heal, serve, {leave} leader, watch election, wait, heal, {leave} actor": 1},
+        {"{crash} all": 2, "power all": 2, "{crash} survivor": 1},
+        {"requests 3, rest, serve": 1},
+    ),
+)
+"""A winner leaves before the old leader has heard of it, and its voters restart. Another may run for the same term."""
 
 STALE_MESSAGES: Final = Theme(
     share=(4.5, 1),
@@ -221,6 +251,6 @@ HOT_KEY: Final = Theme(
 """Reads overtake a write, which exposes a quorum read that does not write its value back."""
 
 THEMES: Final = (
-    *(COMPOUND, CATCH_UPS, DAMAGED_FILES, CUT_LINKS, ADMINISTRATION, FAILOVERS, DIVERGED_LOGS, RECOVERIES, RETRIES),
-    *(LOST_QUORUMS, COMPETING_LEADERS, STALE_MESSAGES, LOSSY, HOT_KEY),
+    *(COMPOUND, CATCH_UPS, DAMAGED_FILES, CUT_LINKS, ADMINISTRATION, FAILOVERS, DIVERGED_LOGS, TRAPPED_CLIENTS),
+    *(RECOVERIES, RETRIES, LOST_QUORUMS, COMPETING_LEADERS, FORGOTTEN_ELECTIONS, STALE_MESSAGES, LOSSY, HOT_KEY),
 )

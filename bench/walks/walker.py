@@ -20,6 +20,7 @@ from splitbrain.nemesis.search_tuning import DOWNTIME_NS, INSTANT_NS, RECOVERY_T
 from splitbrain.nemesis.walk_steps import WalkStep
 from splitbrain.support.units import MILLISECOND
 from splitbrain.systems.system import System
+from splitbrain.systems.traits import clients_choose_server
 
 from ..definition.generators import Request
 from ..definition.test import Test
@@ -50,7 +51,7 @@ class Walker(Driver):
         contacts = [""] * test.clients if has_routing else contacts_of(test, system)
         random = Random()  # Each step seeds it, so that removing one does not change the choices of the others.
         pace = Pace(model, test.timeout)
-        if system.lab:  # A kit cannot know the solution's election timeout.
+        if clients_choose_server(system):  # A course kit cannot know the solution's election timeout.
             pace.max_wait = max(pace.max_wait, test.timeout)
         clients = Clients(lambda call, update: traffic.update(call, update))
         super().__init__(test, first_unit, pace.max_wait, clients, _closing_requests(calls, contacts))
@@ -87,10 +88,11 @@ class Walker(Driver):
         random.seed(step.seed)
         self.step_starts.append(self.now)
         group = self._abilities.get(step.group) or cluster.group_of[scope.traffic.home]
-        if group is not cluster.group or not moments.reached:
-            moments.actor = moments.peer = ""
-        cluster.group, cluster.moment, cluster.recently_absent = group, NO_MOMENT, cluster.absent
+        cluster.moment = NO_MOMENT
         yield from self._stop_watching()
+        if group is not cluster.group or cluster.moment == NO_MOMENT:
+            moments.actor = moments.peer = ""
+        cluster.group, cluster.recently_absent = group, cluster.absent
         scope.traffic.begin_step()
 
         moves = step.split()
@@ -100,7 +102,8 @@ class Walker(Driver):
             cluster.move = verb
             if moments.reached and (move.families or verb == "heal"):  # Later waits run their course again.
                 yield from self._stop_watching()
-            if move.is_possible(group, group.tolerated):  # The fault model decides, as for any other fault.
+            has_target = argument != "degraded" or cluster.degraded
+            if has_target and move.is_possible(group, group.tolerated):
                 yield from move.run(scope, argument) or ()
             if verb == "serve" and not (scope.traffic.is_served or moments.reached):
                 return (yield from self._restore_service())

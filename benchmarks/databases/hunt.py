@@ -31,7 +31,7 @@ from splitbrain.bench.campaign.execution.row import NOT_STARTED, ResultRow
 from splitbrain.bench.campaign.execution.search_jobs import SearchJobs
 from splitbrain.reports.metrics.crash_points import SiteCoverage
 
-STRATEGIES = ("aimed", "combined", "narrow", "walk")
+STRATEGIES = ("aimed", "walk")
 
 
 def search(test: Test, limit: float, runs: Path) -> Iterator[ResultRow]:

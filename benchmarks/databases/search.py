@@ -46,7 +46,7 @@ class Run(NamedTuple):
     result: RunResult
     strategy: str
     seconds: float
-    dense_steps: int
+    steps: int
 
 
 def search(test: Test, limit: float) -> Iterator[Run]:
@@ -160,10 +160,10 @@ def correct(systems: tuple[str, ...], limit: float, seed: int) -> None:
     has_failed = False
     for system in systems:
         verdicts, strategies = Counter[str](), Counter[str]()
-        for result, strategy, _, dense_steps in search(Test(system, seed=seed), limit):
+        for result, strategy, _, steps in search(Test(system, seed=seed), limit):
             verdicts[result.grade] += 1
             strategies[strategy] += 1
-            strategies["dense steps"] += dense_steps
+            strategies["steps"] += steps
             if not permits_pass(result.record):
                 has_failed = True
                 click.echo(f"{system}, seed {result.test.seed} ({strategy}): {result.record.sentence}")

@@ -85,7 +85,7 @@ class Moments(PointSelector):
             self.on_watch()
 
     def record_send(self, src: str, dst: str, sent: int, arrives: bool) -> bool:
-        """Record a packet, which a partition may stop. It is a reaction to the last one from a peer, if that is recent."""
+        """Record a packet, which a partition may stop. It is a reaction to the last one from a peer that is recent."""
         if src not in self.servers:  # What follows a client's request is no reaction to a peer.
             self._reactions.pop(dst, None)
             return False
@@ -110,8 +110,10 @@ class Moments(PointSelector):
             return False
         reaction.receivers.add(dst)
         # A new leader broadcasts, unless a peer is unreachable. But it also continues the exchange that it has begun.
-        is_claim = reaction.depth % 2 == 0 or len(reaction.receivers.intersection(self.servers)) == 2
-        if is_to_peer and is_claim and self.leader not in (src, reaction.peer):
+        is_broadcast = len(reaction.receivers.intersection(self.servers)) == 2
+        if is_to_peer and (is_broadcast or reaction.depth % 2 == 0) and self.leader not in (src, reaction.peer):
+            if self.awaited == "election" and self.reach(src, reaction.peer):
+                return True
             self.claimants.append(src)
         return self.record_reaction(src, reaction.peer, reaction.receivers) or bool(self.claimants)
 

@@ -92,11 +92,11 @@ class SystemCoverage:
     branches: Branches | None = None
     shares: Sequence[Share] = ()  # For each assertion, how many runs met it.
     pairs: Mapping[tuple[str, str], int] = field(default_factory=dict)
-    """How often each activity of combined walks has met each fault."""
+    """How often each fault of a walk has begun at each moment."""
 
     @property
-    def activities(self) -> list[str]:
-        return [*dict.fromkeys(activity for activity, _ in self.pairs)]
+    def moments(self) -> list[str]:
+        return [*dict.fromkeys(moment for moment, _ in self.pairs)]
 
     @property
     def paired_faults(self) -> list[str]:

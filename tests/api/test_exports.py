@@ -82,6 +82,7 @@ NAMES = [
     "Validity",
     "Value",
     "Verdict",
+    "WalkStep",
     "Workload",
     "campaign_results",
     "cas_register",

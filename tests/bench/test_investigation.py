@@ -200,7 +200,7 @@ def three_pauses():
     return hints_of(run(Test("ping_pong", schedule=faults, requests=requests, time="7s")))
 
 
-def test_a_churn_step_is_removed_with_its_time_and_requests(three_pauses):
+def test_a_step_is_removed_with_its_time_and_requests(three_pauses):
     test = three_pauses.run.test
     _, second, _ = fault_intervals(three_pauses, test)
     shorter = without_intervals(three_pauses, test, [second])

@@ -1,4 +1,4 @@
-"""Variants of the bundled Raft store, for the tests of dense walks."""
+"""Variants of the bundled Raft store, for the tests of walks."""
 
 from dataclasses import replace
 from functools import partial

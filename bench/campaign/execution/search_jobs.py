@@ -171,7 +171,8 @@ class SearchJobs:
 
 def _with_limits(upcoming: Forecast, test: Test) -> Forecast:
     try:
-        pairs = possible_pairs(abilities_of(test)) if "walk" in kinds_of(test) else ()
+        has_files = is_traced(test) and resolve(test)[0].database is not None
+        pairs = possible_pairs(abilities_of(test), has_files=has_files) if "walk" in kinds_of(test) else ()
         return changed(upcoming, pairs=pairs, never_tested=tuple(never_tested(test)))
     except SplitbrainError:  # Its runs have reported this.
         return upcoming

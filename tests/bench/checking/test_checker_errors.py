@@ -2,9 +2,7 @@
 
 import json
 import sys
-from dataclasses import replace
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
 from faulty_checkers import model, workload
@@ -13,10 +11,7 @@ from splitbrain import Budget, History, Recorder, Test, Validity, Verdict, check
 from splitbrain.bench.checking.grades import CheckerError
 from splitbrain.bench.checking.guarded_checker import GuardedChecker
 from splitbrain.bench.cli import checking
-from splitbrain.bench.dense import simulation
-from splitbrain.bench.dense.planning import walks_of
 from splitbrain.bench.exit_codes import INVALID, NOT_A_PASS
-from splitbrain.bench.runner.preparation import resolve
 from splitbrain.bench.shrinking.workers import Workers
 from splitbrain.checkers.input_validation import find_malformed_response
 
@@ -66,14 +61,6 @@ def test_sys_exit_in_a_model_has_one_exit_code_in_all_commands(cli, command, has
     write_history(REPEATING if has_violation else COUNTING)
     result = cli(command, expect=INVALID if has_violation else NOT_A_PASS)
     assert has_violation or "SystemExit" in result.output
-
-
-def test_sys_exit_in_a_model_leaves_a_dense_walk_undecided(monkeypatch):
-    test = Test("raft", seed=1)
-    system, usual = resolve(test)
-    exiting = replace(usual, checkers=(*usual.checkers, SimpleNamespace(name="exits", check=lambda *_: sys.exit(0))))
-    monkeypatch.setattr(simulation, "resolve", lambda _: (system, exiting))
-    assert simulation.simulate(test, next(iter(walks_of(test)))).is_undecided
 
 
 def test_sys_exit_in_a_model_does_not_end_the_caller_of_check(has_violation):

@@ -56,7 +56,7 @@ UNUSED_BY_RUN = UNUSED_BY_BOTH | {
     *("logging", "tomllib", "xml"),
     "bench.checking.runs.responses",
     "bench.cli.explain",
-    "bench.dense",
+    "bench.walks.walker",
     "bench.runtimes.adapters",
     "bench.runtimes.tracer",
     "reports.trace.external.code.annotation",

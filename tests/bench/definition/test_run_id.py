@@ -29,7 +29,7 @@ def test_a_test_with_random_faults_keeps_its_id(system):
 @pytest.mark.parametrize(("system", "strategy"), [("raft", "walk"), *(("etcd", name) for name in STRATEGIES)])
 def test_a_search_test_keeps_its_id(system, strategy):
     table = CoverageTable()
-    ledger = WorkLedger({strategy: 1}, (), table, table.position, owns_files=True)
+    ledger = WorkLedger({strategy: 1}, (), table, table.position, owns_files=True, has_failovers=True)
     state = SearchState(Variant(strategy), 0, (), ledger, table)
     for seed in range(4):
         test = STRATEGIES[strategy].plan_run(Test(system, seed=seed, mode="simulated"), state).test

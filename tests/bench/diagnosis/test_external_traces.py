@@ -16,7 +16,6 @@ from splitbrain.bench.diagnosis.failed_run import FailedRun
 from splitbrain.bench.pipeline.run import Recording
 from splitbrain.nemesis.fault import FaultLocation
 from splitbrain.nemesis.loss import Loss
-from splitbrain.reports.metrics.churn import QuorumChange
 from splitbrain.reports.model.record import Crash
 from splitbrain.reports.model.server_record import MAX_EXCERPT_ENTRIES, LogLine, RoleSpan
 from splitbrain.reports.trace.external.context import WINDOW_EVENTS
@@ -176,14 +175,13 @@ def test_a_power_failure_at_the_heal_comes_before_its_restart() -> None:
     assert run.rows(*FAULTS, minimal=True) == ["pause n2", "resume n2", "power failure n1", "restart n1"]
 
 
-def test_trace_shows_the_churn_steps_before_the_counterexample() -> None:
+def test_trace_shows_the_faults_of_a_walk_before_the_counterexample() -> None:
     run = run_with_missed_write("n1", "n2", "n3")
     run.fault("kill", "n2", 1, 2)
     run.fault("pause", "n3", 3, 4)
     run.fault("kill", "n1", 1000, 2000)
     assert "kill n2" not in run.rows()
-    scenes = (QuorumChange(1, True, "n2", "kill", ""), QuorumChange(1, False, "n3", "pause", "n2"))
-    assert run.rows(changes=scenes)[:3] == ["kill n2", "restart n2", "pause n3"]
+    assert run.rows(repeats_walk=True)[:3] == ["kill n2", "restart n2", "pause n3"]
 
 
 def test_a_server_that_is_not_ready_after_the_heal_has_key_events() -> None:

@@ -9,7 +9,6 @@ from splitbrain.reports.counterexample.responses import without_routine_rejectio
 from splitbrain.reports.events.rows import row_of
 from splitbrain.reports.events.schema import CONTEXT
 from splitbrain.reports.html.viewer.intervals import server_statuses
-from splitbrain.reports.metrics.churn import QuorumChange
 from splitbrain.reports.model.server_record import RoleSpan
 from splitbrain.reports.trace.external.rejections import rejection_note
 
@@ -69,11 +68,11 @@ def test_every_required_fault_has_a_row(count):
     assert len(made.story.needs) == sum(row.kind == "fault" for row in made.story.main_rows) == count
 
 
-def test_the_faults_of_a_fault_sequence_have_rows():
+def test_the_faults_of_a_walk_have_rows():
     made = failover()
     made.fault("partition", "{n1, n2} / {n3}", 10, 300)
     made.fault("power", "n2", 30, 40, stall=1)
     made.fault("partition", "{n1} / {n2, n3}", 300, 4000)
-    made.rows(changes=(QuorumChange(1, True, "n1", "partition", ""),), place="n1 was isolated")
+    made.rows(repeats_walk=True, minimal=True)
     assert sum(row.kind == "fault" for row in made.story.main_rows) == 3
     assert [row.time // MS for row in made.story.main_rows if row.kind == "heal"] == [40, 4000]

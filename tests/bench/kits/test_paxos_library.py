@@ -140,8 +140,8 @@ class TestRuns:
         assert re.search(CONFLICT, splitbrain(tmp_path, f"{RUN} --seeds 20 --until-failure --no-shrink", 1))
 
     @pytest.mark.long
-    def test_sequential_calls_keep_quorum_churn(self, tmp_path: Path) -> None:
+    def test_sequential_calls_keep_walks(self, tmp_path: Path) -> None:
         build(tmp_path, {})
         output = splitbrain(tmp_path, f"{RUN} --seeds 3 --until-failure", 0)
         assert "3 passed" in output
-        assert "without quorum churn" not in output
+        assert "without walks" not in output

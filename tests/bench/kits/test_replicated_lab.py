@@ -14,25 +14,24 @@ import pytest
 from replicated_lab import MISTAKES, build
 from traced import needs_tracer
 
-from splitbrain import Scene
-
 pytestmark = [pytest.mark.skipif(not shutil.which("go"), reason="needs Go"), needs_tracer, pytest.mark.slow]
 
 # Another process runs the test, because the declarations of all copies have the same module names.
 PROGRAM = """
 import json
-from splitbrain import Outline, Plan, Scene, Test, run
+from splitbrain import Outline, Plan, Test, WalkStep, run
 
-plan = Plan([], Outline("10s"), walk={steps})
+plan = Plan([], Outline("10s"), steps=[WalkStep(moves, seed) for seed, moves in enumerate({steps})])
 options = dict(maxraftstate="{maxraftstate}")
 result = run(Test("splitbrain_{lab}.py", seed=1, clients=5, keys=8, plan=plan, options=options, stop_on_violation=True))
 print(json.dumps([result.grade, result.record.sentence]))
 """
-ALL_SERVED = 14  # The packets after which every client has its response.
+SERVED = "heal, serve, requests 5, burst 4"
+TRAPPED = "heal, isolate actor, trap, requests 2, watch election, wait"
 
 
 class Schedule(NamedTuple):
-    steps: list[Scene]
+    steps: list[str]
     symptoms: tuple[str, ...]
     lab: str = "raft"
     maxraftstate: int = -1
@@ -41,36 +40,34 @@ class Schedule(NamedTuple):
 SCHEDULES = {
     # The voter restarts before the winner's first entry. The old leader returns, and asks for a vote in the same term.
     "unsaved-vote": Schedule(
-        [Scene(writes=1), Scene(writes=1, restarts="absent"), Scene(restarts="all", loses_power=True)] * 12,
+        ["heal, serve, isolate leader, watch election, wait, heal, isolate actor, power all, requests 3, rest"] * 20,
         ("one-leader-per-term",),
     ),
     # Figure 8: two leaders get different entries. The first spreads its entry, and then the second overwrites it.
     "old-term-commit": Schedule(
-        [
-            Scene(writes=1, packets=ALL_SERVED, stranded=1, keeps_clients=True),
-            Scene(stranded=1, keeps_clients=True),
-            Scene(packets=8, keeps_clients=True),
-        ]
-        * 4,
+        [SERVED, TRAPPED, f"{TRAPPED}, rest", "heal, isolate actor, serve"] * 8,
         ("log-agreement",),
         lab="raft_library",
     ),
     # An overtaken request removes committed entries from the follower, just before it takes over.
     "truncation-without-conflict": Schedule(
-        [Scene(writes=1, packets=8, message_faults=["delay"])] * 30, ("not linearizable", "out of range")
+        ["delay, heal, serve, requests 5, count 16, wait, isolate leader"] * 60, ("not linearizable", "out of range")
     ),
     # Responses are lost, and the retries reach servers that have restarted from a snapshot.
     "snapshot-without-duplicate-table": Schedule(
-        [Scene(writes=1, packets=ALL_SERVED, message_faults=["loss"], restarts="all", loses_power=True)] * 8,
+        ["lose-responses, serve, requests 5, rest, power all"] * 8,
         ("duplicate append",),
         maxraftstate=1,
     ),
     # An old leader accepts requests, returns, and applies its successor's entries at their indexes.
     "reused-index": Schedule(
-        [Scene(writes=1, packets=ALL_SERVED), Scene(writes=1, packets=4, leaves="follower")] * 4, ("not linearizable",)
+        [SERVED, "isolate leader, requests 3, serve, burst 4", "heal, isolate follower, serve"] * 8,
+        ("not linearizable",),
     ),
     # Clients read at the old leader after a write at the new one.
-    "local-read": Schedule([Scene(writes=1, packets=ALL_SERVED)] * 3, ("stale read",)),
+    "local-read": Schedule(
+        [SERVED, "isolate leader, serve, read leader, read leader, read leader, rest"] * 4, ("stale read",)
+    ),
 }
 
 

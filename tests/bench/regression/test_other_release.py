@@ -29,7 +29,7 @@ OTHER_RELEASES = [{"splitbrain": "0.13.0"}, {"python": "3.11.2"}]
 
 @pytest.fixture(autouse=True)
 def few_variations(monkeypatch):
-    monkeypatch.setattr(variations, "PYTHON_COUNTS", Counts(shrunk=2, unshrunk=2, dense=0))
+    monkeypatch.setattr(variations, "PYTHON_COUNTS", Counts(shrunk=2, unshrunk=2, walks=2))
 
 
 @pytest.mark.parametrize(

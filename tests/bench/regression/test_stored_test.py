@@ -43,7 +43,7 @@ def test_a_test_without_a_stored_failure_has_one_run(test, operations, fields, s
 @pytest.fixture
 def assess(monkeypatch):
     """A function that runs SHRUNK. Its argument returns a further run's failure, given its test."""
-    monkeypatch.setattr(variations, "PYTHON_COUNTS", Counts(shrunk=2, unshrunk=2, dense=0))
+    monkeypatch.setattr(variations, "PYTHON_COUNTS", Counts(shrunk=2, unshrunk=2, walks=2))
 
     def assess(failure_in, guarded=GUARDED):
         monkeypatch.setattr(
@@ -160,7 +160,7 @@ def test_the_control_runs_decide_a_test_with_chosen_settings(first, decided, is_
     ],
 )
 def test_only_a_search_shows_that_the_failure_of_another_release_is_gone(monkeypatch, searched, status, reason):
-    monkeypatch.setattr(variations, "PYTHON_COUNTS", Counts(shrunk=2, unshrunk=2, dense=0))
+    monkeypatch.setattr(variations, "PYTHON_COUNTS", Counts(shrunk=2, unshrunk=2, walks=2))
     monkeypatch.setattr(stored_test, "run", lambda test, progress: result_of(test, READ))
 
     def search(test):

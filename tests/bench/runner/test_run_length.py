@@ -49,11 +49,11 @@ def test_explicit_operations_do_not_prolong_a_run_in_which_nothing_succeeds():
 
 
 @pytest.mark.parametrize("operations", [100, 5000])
-def test_explicit_operations_are_reproduced_and_disable_quorum_churn(operations):
+def test_explicit_operations_are_reproduced_and_disable_walks(operations):
     test = Test("paxos", operations=operations)
     assert eval(repr(test)) == test
     assert from_options(*command(test).replace("--seed 0", "").split()[3:]) == test
-    assert kinds_of(test) == ("drawn", "hot")
+    assert kinds_of(test) == ("drawn",)
 
 
 def test_emitted_tests_keep_the_default_cap():

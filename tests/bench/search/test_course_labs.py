@@ -1,4 +1,4 @@
-"""The strategies and churn steps that a search chooses for a course lab. No server runs here."""
+"""The strategies and steps that a search chooses for a course lab. No server runs here."""
 
 import sys
 from collections import Counter
@@ -8,9 +8,9 @@ from uuid import uuid4
 import pytest
 from msgspec.structs import replace
 from traced import needs_tracer
+from walks import drawn
 
-from splitbrain import CourseLab, Outline, Plan, Process, Scene, Test, Tolerance, UsageError, run, store
-from splitbrain.bench.search.churn.planning import with_churn_plan
+from splitbrain import CourseLab, Process, Test, Tolerance, UsageError, store
 from splitbrain.bench.search.coverage_table import CoverageTable
 from splitbrain.bench.search.scheduler import Scheduler, kinds_of, rotation_of
 from splitbrain.reports.metrics.crash_points import RunCoverage
@@ -42,8 +42,8 @@ def strategies(test, runs):
     return counts
 
 
-def steps(test):
-    return [step for seed in range(5) for step in with_churn_plan(replace(test, seed=seed), 28).plan.walk]
+def verbs(test):
+    return {verb for number in range(20) for step in drawn(test, number).plan.steps for verb, _ in step.split()}
 
 
 def test_a_kit_sets_the_shares(declare):
@@ -62,30 +62,11 @@ def test_a_bad_share_is_refused(share):
         CourseLab(churn_share=share)
 
 
-def test_only_labs_get_the_steps_for_labs(declare):
-    planned = steps(declare(CourseLab()))
-    assert {name for step in planned for name in step.message_faults} == {"loss", "delay"}
-    assert any(step.keeps_clients for step in planned)
-    assert any(step.loses_power and not step.writes for step in planned)
-    assert not any(step.keeps_clients or step.message_faults for step in steps(declare(None)))
+def test_only_clients_that_choose_their_server_are_steered_by_the_network(declare):
+    assert {"trap", "hide", "lose-responses", "power"} <= verbs(declare(CourseLab()))
+    assert {"trap", "hide"}.isdisjoint(verbs(declare(None)))
 
 
 def test_steps_use_only_the_allowed_faults(declare):
-    assert {step.restarts for step in steps(declare(CourseLab(), durable=False))} == {"nobody"}
-    only_partitions = steps(declare(CourseLab(), faults="partition"))
-    assert {(step.restarts, step.message_faults) for step in only_partitions} == {("nobody", ())}
-
-
-@pytest.mark.parametrize(
-    ("lab", "step", "name"),
-    [
-        (None, Scene(keeps_clients=True), "keeps_clients"),
-        (None, Scene(message_faults=["loss"]), "message_faults"),
-        (CourseLab(), Scene(message_faults=["duplicate"]), "duplicate"),
-        (CourseLab(), Scene(ends_at="response"), "ends_at"),
-        (CourseLab(), Scene(races=True), "races"),
-    ],
-)
-def test_a_field_without_an_effect_is_refused(declare, lab, step, name):
-    with pytest.raises(UsageError, match=f"`{name}`"):
-        run(declare(lab, plan=Plan([], Outline("1s"), walk=[step])))
+    assert {"restart", "power", "kill"}.isdisjoint(verbs(declare(CourseLab(), durable=False)))
+    assert {"restart", "power", "lose-responses"}.isdisjoint(verbs(declare(CourseLab(), faults="partition")))

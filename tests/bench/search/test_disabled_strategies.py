@@ -8,7 +8,7 @@ from splitbrain.bench.search.disabled_strategies import disabled_strategy_notes
 from splitbrain.bench.search.scheduler import kinds_of
 
 STORE = "routing_stores:system"
-ALL = "crash-point injection, thread suspension, hot-key runs, combined walks and narrow walks"
+ALL = "walks, crash-point injection and thread suspension"
 
 
 @pytest.mark.parametrize(
@@ -16,10 +16,10 @@ ALL = "crash-point injection, thread suspension, hot-key runs, combined walks an
     [
         ("paxos", {}, []),
         ("ping_pong", {"time": "1s"}, []),
-        ("paxos", {"time": "1s"}, ["--time disables quorum churn, dense walks and combined walks"]),
-        ("paxos", {"operations": 100}, ["--operations disables quorum churn, dense walks and combined walks"]),
-        (STORE, {"time": "1s", "upgrade": "/bin/sh:/bin/sh"}, ["--upgrade disables combined walks and narrow walks"]),
-        (STORE, {"servers": 2, "rate": 5}, ["--rate disables hot-key runs", "--servers disables narrow walks"]),
+        ("paxos", {"time": "1s"}, ["--time disables walks"]),
+        ("paxos", {"operations": 100}, ["--operations disables walks"]),
+        (STORE, {"time": "1s", "upgrade": "/bin/sh:/bin/sh"}, []),
+        (STORE, {"servers": 2, "rate": 5}, []),
         (STORE, {"faults": "none"}, [f"--faults disables {ALL}"]),
         (STORE, {"beyond_tolerance": True}, [f"--beyond-tolerance disables {ALL}"]),
         (STORE, {"mode": "real", "network": "loopback"}, [f"real mode disables {ALL}"]),

@@ -23,14 +23,12 @@ STORE = "compacting_store:system"
 JOB = Job(test=Test(STORE, mode="simulated"))
 CLUSTER = Job(test=Test("etcd", mode="simulated"))
 UPGRADED = Job(test=Test("routing_stores:system", upgrade="/bin/sh:/bin/sh"))
-WORK = {"aimed": 500, "drawn": 2000, "walk": 1000, "stall": 1000, "hot": 500, "combined": 1000, "narrow": 1000}
+WORK = {"aimed": 500, "drawn": 2000, "walk": 1000, "stall": 1000}
 
 
 def new_sites(job):
     own = (f"site {job.number}.{each}" for each in range(5))
-    steps = job.test.plan.combined if job.test.plan else ()
-    pairs = tuple(f"{step.activity} + {step.fault}" for step in steps)
-    return RunCoverage(tried=(*own, "common") if job.effort.kind == "aimed" else (), has_sites=True, pairs=pairs)
+    return RunCoverage(tried=(*own, "common") if job.effort.kind == "aimed" else (), has_sites=True)
 
 
 class Workers:
@@ -53,8 +51,7 @@ class Workers:
 
     def wait(self, seconds):
         job = self._open.pop(self._random.randrange(len(self._open)))
-        scenes = len(job.test.plan.walk) if job.test.plan else 0
-        effort = replace(job.effort, work=WORK[job.effort.kind] + job.number, scenes=scenes)
+        effort = replace(job.effort, work=WORK[job.effort.kind] + job.number)
         self.rows.append(replace(row_without_result(job, "valid", ""), sites=self._sites(job), effort=effort))
         return self.rows[-1:]
 
@@ -107,30 +104,32 @@ def test_idle_workers_start_independent_runs_and_a_resumed_campaign_fills_the_ga
     assert whole == search(tmp_path / "alone", seeds=60)
 
 
-def test_strategies_get_their_shares_and_start_with_short_runs(tmp_path):
-    jobs = search(tmp_path)
-    assert shares(jobs) == pytest.approx([0.09, 0.09, 0, 0.14, 0.02, 0.37, 0.28], abs=0.04)
-    assert [test.operations for test in of_kind(jobs, "drawn")[:2]] == [400, 800]
+@pytest.mark.parametrize("job", [CLUSTER, UPGRADED])
+def test_walks_start_first_and_get_most_of_the_work(tmp_path, job):
+    jobs = search(tmp_path, job=job)
+    assert jobs[0].effort.kind == "walk"
+    assert shares(jobs) == pytest.approx([0.09, 0.09, 0.70, 0.13], abs=0.04)
 
 
-def test_quorum_churn_replaces_the_walks_in_an_upgrade(tmp_path):
-    jobs = search(tmp_path, job=UPGRADED)
-    assert shares(jobs) == pytest.approx([0.10, 0.10, 0.62, 0.15, 0.03, 0, 0], abs=0.04)
-    assert [len(test.plan.walk) for test in of_kind(jobs, "walk")[:6]] == [14, 28, 42, 56, 70, 70]
+def test_runs_with_random_faults_start_short(tmp_path):
+    assert [test.operations for test in of_kind(search(tmp_path), "drawn")[:2]] == [400, 800]
 
 
 @pytest.mark.parametrize("seed", [0, 1, 2])
-@pytest.mark.parametrize(
-    ("upgrade", "runs", "walks"), [("", 12, {"combined", "narrow"}), ("/bin/sh:/bin/sh", 10, {"walk"})]
-)
-def test_the_first_runs_try_every_strategy_and_setting(tmp_path, seed, upgrade, runs, walks):
-    jobs = search(tmp_path, seeds=runs, job=Job(test=Test("routing_stores:tuned", seed=seed, upgrade=upgrade)))
+@pytest.mark.parametrize("upgrade", ["", "/bin/sh:/bin/sh"])
+def test_the_first_runs_try_every_strategy_and_setting(tmp_path, seed, upgrade):
+    jobs = search(tmp_path, seeds=12, job=Job(test=Test("routing_stores:tuned", seed=seed, upgrade=upgrade)))
     options = [dict(job.test.options) for job in jobs]
     low_knobs = {"".join(name for name in "ab" if int(each.get(name, 1000)) <= 10) for each in options}
-    assert {job.effort.kind for job in jobs} == {"aimed", "drawn", "stall", "hot", *walks}
+    assert {job.effort.kind for job in jobs} == {"walk", "aimed", "drawn", "stall"}
     assert {job.test.workload for job in jobs} == {"register", "kv"}
-    assert low_knobs == {"", "a", "b", "ab"}
+    assert low_knobs >= {"", "ab"}
     assert {"values": "large"} in options
+
+
+def test_walks_also_lower_single_knobs(tmp_path):
+    walks = of_kind(search(tmp_path, job=Job(test=Test("routing_stores:tuned"))), "walk")
+    assert {"".join(dict(test.options)) for test in walks} >= {"a", "b", "ab"}
 
 
 def test_a_store_without_cas_gets_large_values_too(tmp_path):
@@ -150,29 +149,28 @@ def test_random_faults_that_replace_thread_suspension_count_as_their_run(tmp_pat
     def sites(job):
         return RunCoverage(avoided=("stall",) * (job.effort.kind == "stall"), has_sites=True)
 
-    kinds = Counter(job.effort.kind for job in search(tmp_path, Workers(sites=sites), 12))
+    kinds = Counter(job.effort.kind for job in search(tmp_path, Workers(sites=sites), 14))
     assert (kinds["stall"], kinds["drawn"]) == (1, 0)
 
 
 def test_crash_point_runs_without_new_sites_get_a_smaller_share(tmp_path):
     jobs = search(tmp_path, Workers(sites=lambda _: RunCoverage(tried=("common",), has_sites=True)), 80)
-    crash_points, *_, combined, narrow = shares(jobs)
-    assert crash_points / (combined + narrow) == pytest.approx(1 / 21, abs=0.03)  # With new sites, it is 1 / 7.
+    crash_points, _, walks, _ = shares(jobs)
+    assert crash_points / walks == pytest.approx(1 / 24, abs=0.03)  # With new sites, it is 1 / 8.
 
 
 @pytest.mark.parametrize(
     ("given", "kinds"),
     [
-        ({"servers": 1}, {"aimed", "drawn", "stall", "combined"}),
-        ({"clients": 2}, {"aimed", "drawn", "stall", "hot", "combined"}),
-        ({"faults": "kill,pause"}, {"aimed", "drawn", "combined"}),
-        ({"faults": "partition"}, {"combined", "narrow", "drawn"}),
+        ({"servers": 1}, {"aimed", "drawn", "stall", "walk"}),
+        ({"clients": 2}, {"aimed", "drawn", "stall", "walk"}),
+        ({"faults": "kill,pause"}, {"aimed", "drawn", "walk"}),
+        ({"faults": "partition"}, {"walk", "drawn"}),
     ],
 )
 def test_an_inapplicable_strategy_is_skipped(tmp_path, given, kinds):
     jobs = search(tmp_path, seeds=12, job=Job(test=replace(CLUSTER.test, **given)))
     assert {job.effort.kind for job in jobs} == kinds
-    assert {step.restart for test in of_kind(jobs, "narrow") for step in test.plan.narrow} <= {"nobody"}
 
 
 def test_untried_crash_points_of_a_single_server_are_tried_even_if_random_runs_are_small(tmp_path, monkeypatch):
@@ -207,22 +205,12 @@ def test_crash_point_injection_stops_early_for_a_program_without_files(tmp_path)
 def test_a_later_walk_has_five_servers_unless_that_is_fixed_or_has_failed():
     def sizes(job=CLUSTER, avoided=()):
         jobs = search(None, Workers(sites=lambda _: RunCoverage(avoided=avoided)), 20, job)
-        return [(test.servers, test.clients, test.keys) for test in of_kind(jobs, "narrow")[4:6]]
+        return [(test.servers, test.clients, test.keys) for test in of_kind(jobs, "walk")[7:9]]
 
     assert sizes() == [(3, 12, 16), (5, 20, 16)]
     assert sizes(replace(CLUSTER, fixed=("servers", "keys"))) == [(3, 12, 5)] * 2
     assert sizes(Job(test=replace(CLUSTER.test, clients=4, keys=2))) == [(3, 4, 2)] * 2
     assert sizes(avoided=("servers",)) == [(3, 12, 16)] * 2
-
-
-@pytest.mark.slow
-def test_later_churn_has_triggers_and_a_longer_timeout_unless_that_is_fixed():
-    def walks(job):
-        tests = of_kind(search(None, seeds=20, job=job), "walk")[:2]
-        return [(test.plan.walk[0].ends_at, test.timeout // job.test.timeout) for test in tests]
-
-    assert walks(UPGRADED) == [("packets", 1), ("response", 5)]
-    assert walks(replace(UPGRADED, fixed=("timeout",))) == [("packets", 1), ("response", 1)]
 
 
 def test_a_row_gives_the_test_that_was_run(tmp_path):
@@ -239,7 +227,7 @@ def test_a_resumed_campaign_makes_the_same_runs_and_counts_no_try_twice(tmp_path
 
 
 def test_search_coverage_persists_across_searches(tmp_path):
-    aimed = len(of_kind(search(tmp_path, seeds=9), "aimed"))
+    aimed = len(of_kind(search(tmp_path, seeds=11), "aimed"))
     assert dict(of_kind(search(tmp_path, seeds=2), "aimed")[0].plan.aim.tried)["common"] == aimed > 1
 
 
@@ -252,30 +240,20 @@ def test_short_searches_continue_the_schedule_and_share_the_work_like_a_long_one
     assert shares(parts) == pytest.approx(shares(whole), abs=0.05)
 
 
-def test_the_next_search_prefers_the_pairs_that_are_missing(tmp_path):
-    def main_pairs(jobs):
-        return {(step.activity, step.fault) for step in of_kind(jobs, "combined")[0].plan.combined}
-
-    first = main_pairs(search(tmp_path, seeds=2))
-    [position] = json.loads((tmp_path / "sites.json").read_text())["positions"].values()
-    assert position["pairs"].keys() == {" + ".join(pair) for pair in first}
-    assert main_pairs(search(tmp_path, seeds=2)) - first
-
-
 @pytest.mark.parametrize("failure", [{"found_by": ("linearizable",)}, {"unconfirmed_failure": "lost write"}])
-@pytest.mark.parametrize(("repeats", "next_kind"), [(True, "aimed"), (False, "combined")])
+@pytest.mark.parametrize(("repeats", "next_kind"), [(True, "aimed"), (False, "stall")])
 def test_a_failed_search_may_keep_its_position(tmp_path, failure, repeats, next_kind):
-    jobs = SearchJobs([CLUSTER], tmp_path, repeats_failures=repeats)
-    first = jobs.planned(CampaignPlan(tests=(CLUSTER,)).job(0))
+    jobs = SearchJobs([JOB], tmp_path, repeats_failures=repeats)
+    first = jobs.planned(CampaignPlan(tests=(JOB,)).job(0))
     jobs.on_result(replace(row_without_result(first, "invalid", ""), **failure))
     jobs.save()
-    assert search(tmp_path, seeds=1)[0].effort.kind == next_kind
+    assert search(tmp_path, seeds=1, job=JOB)[0].effort.kind == next_kind
 
 
 def test_a_table_of_an_earlier_release_has_no_position(tmp_path):
     tried = {"etcd, register, 3 servers": {"sync log": 2}}
     (tmp_path / "sites.json").write_text(json.dumps({"format": 1, "tried": tried}))
-    assert search(tmp_path, seeds=1)[0].test.plan.aim.tried == (("sync log", 2),)
+    assert search(tmp_path, seeds=8)[-1].test.plan.aim.tried == (("sync log", 2),)
 
 
 @pytest.mark.parametrize("text", ["{", json.dumps({"format": 2})])

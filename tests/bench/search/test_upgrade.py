@@ -8,13 +8,12 @@ import migrating_store
 import pytest
 from msgspec.structs import replace
 from traced import needs_tracer, require
+from walks import drawn, walk
 
 from splitbrain import SECOND, Test, run
 from splitbrain.bench.campaign.execution.job import Job, run_job
-from splitbrain.bench.search.churn.planning import with_churn_plan
 from splitbrain.bench.search.coverage_table import CoverageTable
 from splitbrain.bench.search.crash_points.planning import first_aim, with_crash_point_plan
-from splitbrain.bench.search.hot_key import with_hot_key
 from splitbrain.bench.search.risky_settings import with_aim
 from splitbrain.bench.search.suspension.planning import with_suspension_plan
 from splitbrain.nemesis.search_tuning import FILL_OPERATIONS
@@ -25,9 +24,8 @@ SERVER = Path(migrating_store.__file__).with_name("migrating_server.py")
 SITE = "create new.log > write1 new.log"
 PLANNERS = {
     "aimed": lambda test: with_crash_point_plan(test, first_aim(test), CoverageTable()),
-    "walk": lambda test: with_churn_plan(test, 6),
+    "walk": lambda test: drawn(test, 0, 6),
     "stall": lambda test: with_suspension_plan(test, CoverageTable(), ends_with_kills=False),
-    "hot": with_hot_key,
 }
 
 
@@ -70,6 +68,12 @@ def test_a_run_that_ends_before_its_upgrade_is_inconclusive(upgraded):
     result = run(PLANNERS["aimed"](replace(upgraded("lossy"), time=SECOND // 10)))
     assert not result.record.effects
     assert result.record.reason_code == "no-fault-effect"
+
+
+def test_a_walk_includes_the_upgrade(upgraded):
+    result = run(replace(upgraded("correct"), plan=walk("serve, burst 5", "restart any, serve")))
+    assert result.grade == "valid"
+    assert [effect.family for effect in result.record.effects if effect.count].count("upgrade") == result.test.servers
 
 
 @pytest.mark.long

@@ -1,137 +1,97 @@
-"""Narrow and combined walks: what they plan, what they find, and what they leave alone."""
+"""Walks in a search: when they run, what they find, and how a failure is stored, shrunk and confirmed."""
 
+import json
 import shutil
 import subprocess
-from collections import Counter
-from itertools import product
+from collections import defaultdict
 from pathlib import Path
 
+import msgspec
 import pytest
-import raft_in_c
 from msgspec.structs import replace
 from third_party_data import SERVERS, require
 from traced import needs_tracer
+from walks import drawn, walk
 
-from splitbrain import CombinedStep, Fault, NarrowStep, Outline, Plan, Scene, Test, Trigger, UsageError, run
+from splitbrain import SECOND, Test, UsageError, run
 from splitbrain.bench.campaign.execution.job import Job, run_job
+from splitbrain.bench.campaign.execution.row import ResultRow
+from splitbrain.bench.definition.recorded_walk import repeats_walk
 from splitbrain.bench.regression.regression_test import regression_test_source
-from splitbrain.bench.runner.walks.activities import ACTIVITIES
-from splitbrain.bench.runner.walks.faults import FAULTS
-from splitbrain.bench.runner.walks.sequels import SEQUELS
-from splitbrain.bench.search.run_coverage import coverage_of
+from splitbrain.bench.search.coverage_table import CoverageTable
+from splitbrain.bench.search.scheduler import Scheduler, kinds_of
 from splitbrain.bench.search.untested import never_tested
-from splitbrain.bench.search.walks.grammar import grammars_of, pairs_of
-from splitbrain.bench.search.walks.planning import THEMES, with_combined_walk, with_narrow_walk
-from splitbrain.bench.shrinking.pinned_test import pinned_tests
-from splitbrain.nemesis.injection.file_call_count import FileCallCount
-from splitbrain.nemesis.injection.packet_count import PacketCount
-from splitbrain.nemesis.search_tuning import BROADCAST_TIME_NS
-from splitbrain.nemesis.walk_steps import pair_name
+from splitbrain.bench.shrinking.shrinker import shrink
+from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.search_cost import SearchCost
+from splitbrain.reports.model.pass_rule import permits_pass
 
-NETWORK = {"isolation", "cut link", "one-way cut"}
-STEP = CombinedStep("write", "kill", "none", 0)
+pytestmark = pytest.mark.usefixtures("in_tmp_path")
 
-
-def combined(*steps):
-    return Plan([], Outline("30s"), combined=steps)
-
-
-def repeated(activity, fault, sequel, count=8):
-    return combined(*(CombinedStep(activity, fault, sequel, seed) for seed in range(count)))
+MORERAFT = SERVERS / "moreraft.py"
+BROKEN = Test("paxos", bug="ignores-votes", servers=3, fail_on="linearizable", seed=1)
+DISK_ERROR = "serve, fail-disk leader, write leader, rest, restart leader, rest, read leader, rest"
 
 
-def search_run(test, **settings):
+def search_run(test, sizes=(), **fields):
     results = []
-    row = run_job(Job(test=test, localizes=True, effort=SearchCost("combined"), **settings), on_result=results.append)
+    row = run_job(Job(test=test, localizes=True, effort=SearchCost("walk", sizes), **fields), on_result=results.append)
     return row, results[0]
 
 
-# Observations
+def planned_runs(test, runs, fixed=(), **coverage):
+    scheduler = Scheduler(test, kinds_of(test), CoverageTable(), fixed)
+    for number in range(runs):
+        planned = scheduler.next_test(number, replace(test, seed=number))
+        scheduler.learn(number, 3000 if planned.effort.kind == "walk" else 500, RunCoverage(**coverage))
+        yield planned
 
 
-def test_a_fault_begins_at_the_chosen_file_call_of_the_chosen_servers():
-    count = FileCallCount()
-    count.begin(2, ["n1"], lambda server, trigger: Fault(unit=0, family="kill", on=server, at=trigger, lasts=10**9))
-    calls = [("n1", "write log", 10), ("n2", "write log", 20), ("n1", "write log", 30), ("n1", "write log", 40)]
-    faults = [count.choose(*call) for call in calls]
-    assert [fault and fault.at for fault in faults] == [
-        None,
-        None,
-        Trigger(moment="point", node="n1", type="write log", after=20),
-        None,
-    ]
+def emitted_test(result, original=None):
+    source = regression_test_source(result, original=original)
+    Path("test_walk.py").write_text(source)
+    namespace = {"__file__": str(Path("test_walk.py").resolve())}
+    exec(source, namespace)
+    return namespace
 
 
-def test_the_calls_of_a_compaction_count_from_its_first_rare_one():
-    count = FileCallCount()
-    count.begin(2, count.compacting, lambda server, trigger: trigger.type)
-    sites = ["write log", "sync log", "> create tmp", "create tmp > write1 tmp"]
-    assert [count.choose("n1", site, time) for time, site in enumerate(sites)] == [None, None, None, sites[-1]]
+# Scheduling
 
 
-@pytest.mark.parametrize(
-    ("sends", "broadcaster"),
-    [
-        ([("n1", "n2", 0), ("n1", "n3", 1)], "n1"),
-        ([("n1", "n2", 0), ("n1", "n2", 1)], ""),
-        ([("n1", "n2", 0), ("n1", "c0", 1)], ""),
-        ([("n1", "n2", 0), ("n1", "n3", BROADCAST_TIME_NS + 1)], ""),
-        ([("n3", "n1", 0), ("n3", "n2", 1)], ""),
-    ],
-)
-def test_a_present_server_that_sends_to_several_peers_at_once_seems_to_lead(sends, broadcaster):
-    count = PacketCount(needs_sends=True)
-    count.servers = dict.fromkeys(["n1", "n2", "n3"])
-    count.begin(1, ["n1", "n2"], 0)
-    for send in sends:
-        count.record_send(*send)
-    assert count.broadcaster == broadcaster
+def test_a_search_of_nodes_varies_the_sizes_of_its_strategies():
+    def sizes(**settings):
+        servers = defaultdict(set)
+        for planned in planned_runs(Test("primary_backup"), 70, **settings):
+            servers[planned.effort.kind].add(planned.test.servers)
+        return servers
+
+    assert sizes() == {"drawn": {3, 5}, "walk": {3, 4, 5}}
+    assert sizes(fixed=["servers"]) == sizes(avoided=("servers",)) == {"drawn": {3}, "walk": {3}}
 
 
-# Planning
+@pytest.mark.parametrize("options", [{"faults": "none"}, {"rate": 5}, {"operations": 7}, {"time": "3s"}])
+def test_options_that_fix_the_faults_or_the_requests_of_nodes_disable_walks(options):
+    assert kinds_of(Test("paxos", **options)) == ("drawn",)
 
 
-@pytest.mark.parametrize(
-    ("system", "options", "faults"),
-    [
-        ("majority_store:system", {}, {*FAULTS} - {"lost response"}),
-        ("majority_store:system", {"faults": "partition"}, NETWORK),
-        ("majority_store:system", {"faults": "kill,files"}, {"kill", "disk error"}),
-        ("logging_store:default", {}, {"pause", "kill", "power failure", "disk error", "clock jump"}),
-        ("logging_store:explicit", {}, {"pause", "kill"}),
-    ],
-)
-def test_the_declaration_and_the_options_decide_the_faults(system, options, faults):
-    test = Test(system, mode="simulated", **options)
-    assert {fault for _, fault in pairs_of(test)} == faults
-    assert {fault for step in with_combined_walk(test, {}).plan.combined for fault in step.faults} <= faults
+def test_a_workload_of_nodes_without_plain_reads_and_writes_gets_no_walks():
+    assert "walk" not in kinds_of(Test("lock_service"))
 
 
-def test_a_single_server_has_no_elections_and_python_nodes_have_no_files():
-    [single] = grammars_of(Test("logging_store:default", mode="simulated"))
-    assert single.activities == ("write", "compaction", "restart")
-    [nodes] = grammars_of(Test("raft"))
-    assert {*ACTIVITIES} - {*nodes.activities} == {"admin", "compaction"}
-    assert {"power failure", "disk error"}.isdisjoint(nodes.faults)
+def test_servers_that_start_slowly_get_longer_walks():
+    def length(first_start):
+        return len([*planned_runs(Test("majority_store:system"), 6, first_start=first_start)][-1].test.plan.steps)
+
+    assert [length(time) for time in (0, SECOND, 60 * SECOND)] == [30, 60, 120]
 
 
-@pytest.mark.parametrize("seed", range(3))
-def test_successive_walks_cover_all_pairs_and_prefer_the_rarest(seed):
-    test, counts = Test("etcd", mode="simulated", seed=10 * seed), Counter()
-    all_pairs = {pair_name(*pair) for pair in pairs_of(test)}
-    for number in range(5):
-        steps = with_combined_walk(replace(test, seed=test.seed + number), counts).plan.combined
-        counts.update(pair_name(step.activity, fault) for step in steps for fault in step.faults)
-    assert counts.keys() == all_pairs
+def test_clock_jumps_end_once_one_has_left_a_failure_unconfirmed():
+    def walks_with_jumps(**coverage):
+        planned = [*planned_runs(Test("majority_store:system"), 7, **coverage)][3:]
+        return sum(any("jump" in step.moves for step in each.test.plan.steps) for each in planned)
 
-    others = dict.fromkeys(all_pairs - {"restart + pause"}, 1000)
-    assert {step.activity for step in with_combined_walk(test, others).plan.combined} == {"restart"}
-
-
-def test_an_avoided_fault_is_left_out():
-    steps = with_combined_walk(Test("etcd", mode="simulated"), {}, {"clock jump"}).plan.combined
-    assert "clock jump" not in {fault for step in steps for fault in step.faults}
+    assert 0 < walks_with_jumps() <= 2
+    assert walks_with_jumps(avoided=("jump",)) == 0
 
 
 @pytest.mark.parametrize(
@@ -155,97 +115,145 @@ def test_what_is_never_tested_comes_with_its_declaration(system, expected):
     assert never_tested(Test(system, mode="simulated")) == expected
 
 
-@pytest.mark.parametrize(
-    ("make", "message"),
-    [
-        (lambda: combined(NarrowStep(seed=0)), "list of splitbrain.CombinedStep"),
-        (lambda: Plan([], Outline("1s"), combined=[STEP], walk=[Scene()]), "another strategy"),
-        (lambda: Plan([], Outline("1s"), combined=[STEP], narrow=[NarrowStep(seed=0)]), "another strategy"),
-        (lambda: run(Test("raft", plan=combined(replace(STEP, also=("flood",))))), "unknown fault 'flood': choose"),
-        (lambda: run(Test("raft", plan=combined(replace(STEP, activity="nap")))), "unknown activity 'nap'"),
-        (lambda: run(Test("raft", servers=2, plan=repeated("election", "kill", "none"))), "requires 3 servers"),
-        (lambda: run(Test("raft", mode="real", plan=combined(STEP))), "requires simulated mode"),
-    ],
-)
-def test_an_invalid_walk_is_rejected(make, message):
-    with pytest.raises(UsageError, match=message):
-        make()
-
-
-# Correct systems
+# Python nodes
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("system", ["raft", "paxos", "primary_backup", "sharded"])
-def test_correct_nodes_pass_every_combination(system):
-    test = Test(system, clients=12)
-    for grammar in grammars_of(test):
-        combinations = enumerate(product(grammar.activities, grammar.faults, grammar.sequels))
-        steps = [CombinedStep(*names, seed, grammar.group) for seed, names in combinations]
-        result = run(replace(test, plan=combined(*steps)))
-        assert (result.grade, len(result.timing.steps)) == ("valid", len(steps))
+def test_a_passing_run_counts_the_steps_and_the_faults_of_all_its_walks():
+    row, _ = search_run(Test("primary_backup", seed=1))
+    assert row.grade == "valid"
+    assert row.effort.steps > 500
+    assert {"election + isolate", "response + isolate", "rare + restart"} <= {*row.sites.pairs}
+
+
+@pytest.mark.slow
+def test_a_failing_walk_is_stored_as_its_recording(tmp_path, cli):
+    row, result = search_run(BROKEN, directory=str(tmp_path / "runs/default/run"))
+    assert "linearizable" in row.found_by
+    assert repeats_walk(result.test)
+    assert result.plan.hint
+    stored = msgspec.json.decode(msgspec.json.encode(row), type=ResultRow)
+    assert run(stored.as_run(BROKEN)).record.event_log == result.record.event_log
+    assert "Same as recorded" in cli("replay", row.directory, expect=1).output
+    assert [path.name for path in (tmp_path / "runs/default").iterdir()] == [Path(row.directory).name]
+
+
+@pytest.mark.slow
+def test_a_failing_walk_shrinks_to_a_regression_test_that_keeps_its_steps():
+    _, result = search_run(BROKEN)
+    smallest = shrink(result).result
+    assert len(smallest.history) <= 10
+    assert not run(replace(smallest.test, bug=None)).found_by
+    namespace = emitted_test(smallest, result.test)
+    assert namespace["ORIGINAL"].plan.steps == result.plan.hint
+    [regression_test] = (value for name, value in namespace.items() if name.startswith("test_"))
+    with pytest.raises(AssertionError):
+        regression_test()
+
+
+@pytest.mark.slow
+def test_a_failure_counts_although_its_recording_passes(monkeypatch):
+    correct = replace(BROKEN, bug=None)
+    monkeypatch.setattr("splitbrain.bench.search.walks.recordings", lambda _: [correct])
+    row, result = search_run(BROKEN)
+    assert row.grade == "invalid"
+    assert result.plan.steps
+
+
+@pytest.mark.slow
+def test_a_pinned_walk_that_is_refused_is_an_error(monkeypatch):
+    _, result = search_run(BROKEN)
+    monkeypatch.setattr("splitbrain.bench.shrinking.step_passes.pinned", lambda test, _: replace(test, workload="?"))
+    with pytest.raises(UsageError):
+        shrink(result)
+
+
+@pytest.mark.slow
+def test_walks_draw_the_knobs_that_the_user_has_not_set():
+    row, result = search_run(Test("walked_systems:with_limit", options={"unused": 7}))
+    assert (row.grade, row.drawn_knobs) == ("crashed", ("limit",))
+    assert dict(row.options)["unused"] == "7"
+    assert row.options == result.test.options
+
+
+@pytest.mark.slow
+def test_shared_state_that_only_a_walk_changes_is_reported():
+    row, _ = search_run(Test("walked_systems:sharing", seed=1))
+    assert not permits_pass(row)
+    assert "RESTARTED was changed by a node" in row.sentence
+
+
+@pytest.mark.slow
+def test_a_read_without_write_back_is_found():
+    plan = walk(*["reorder, lose, hammer 15"] * 20)
+    assert any(run("quorum_register:system", seed=seed, plan=plan).found_by for seed in range(20))
+
+
+@pytest.mark.slow
+@pytest.mark.long
+def test_the_summary_counts_the_same_steps_with_any_number_of_workers(cli):
+    command = "run primary_backup --until-failure --seed 1 --seeds 34"
+    outputs = [cli(command, "-j", jobs, expect=0).stdout for jobs in (1, 2)]
+    one, two = (
+        [line for line in output.splitlines() if line.startswith(("primary_backup", "Tried"))] for output in outputs
+    )
+    assert one == two
+    assert "walks (" in "".join(one)
+
+
+@pytest.mark.slow
+@pytest.mark.long
+class TestDeepBugs:
+    @pytest.mark.parametrize("bug", ["figure-8", "old-vote", "empty-log-term", "vote-in-memory"])
+    def test_walks_find_the_bug(self, bug):
+        tests = (Test(str(require(MORERAFT)), bug=bug, seed=seed) for seed in range(40))
+        assert any("linearizable" in search_run(test)[0].found_by for test in tests)
+
+    def test_walks_find_a_read_without_write_back(self):
+        assert any(search_run(Test("quorum_register:system", seed=seed))[0].found_by for seed in range(20))
+
+    def test_the_next_campaign_reproduces_the_failures_of_walks(self, tmp_path, cli):
+        def failed_rows(name):
+            lines = [line for path in tmp_path.glob(f"runs/*/{name}") for line in path.read_text().splitlines()]
+            return [row for row in map(json.loads, lines) if row.get("found_by")]
+
+        cli("campaign --bug figure-8 --seeds 50 --seed 1 --no-shrink", require(MORERAFT), expect=1)
+        walks = {row["seed"] for row in failed_rows("results.jsonl") if row["effort"]["kind"] == "walk"}
+        cli("campaign --bug figure-8 --seeds 1 --seed 100 --no-shrink", MORERAFT, expect=1)
+        assert walks & {row["seed"] for row in failed_rows("repeats.jsonl")}
+
+
+# External servers
 
 
 @needs_tracer
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    "sequel", [pytest.param(name, marks=[pytest.mark.long] * (name != "none")) for name in SEQUELS]
-)
-def test_a_correct_server_passes_every_pair(tmp_path, sequel):
-    test = Test(raft_in_c.build(tmp_path / f"walked_{len(sequel)}.py"), options={"flaw": "none"}, clients=12, keys=16)
-    steps = [CombinedStep(*pair, sequel, seed) for seed, pair in enumerate(pairs_of(test))]
-    result = run(replace(test, plan=combined(*steps)))
-    assert (result.grade, len(result.timing.steps)) == ("valid", len(steps))
-    assert len(coverage_of(result).pairs) > len(steps) / 2
-
-
-@needs_tracer
-@pytest.mark.slow
-@pytest.mark.parametrize("theme", THEMES)
-@pytest.mark.parametrize("servers", [3, pytest.param(5, marks=pytest.mark.long)])
-def test_a_correct_server_passes_narrow_walks_with_many_failovers(tmp_path, theme, servers):
-    adapter = raft_in_c.build(tmp_path / f"narrow_{len(theme)}_{servers}.py")
-    test = with_narrow_walk(Test(adapter, options={"flaw": "none"}, servers=servers, clients=4 * servers), theme)
-    result = run(test)
-    assert (result.grade, len(result.timing.steps)) == ("valid", len(test.plan.narrow))
-    assert result.record.tested.failovers >= 5
-
-
-# Bugs
-
-
-@needs_tracer
-@pytest.mark.slow
-def test_diverged_logs_expose_a_recovery_that_keeps_overwritten_entries(tmp_path):
+@pytest.mark.long
+@pytest.mark.parametrize("bug", ["early-read", "old-term-commit", "snapshot-no-sessions", "vote-not-saved"])
+def test_walks_find_the_deep_bugs_of_a_raft_server(tmp_path, bug):
     source = require(SERVERS / "kvd")
     subprocess.run(["cc", "-O1", "-o", tmp_path / "kvd", source / "kvd.c"], check=True)
-    declaration = shutil.copy(source / "kv.py", tmp_path / "diverging_store.py")
-    test = Test(str(declaration), mode="simulated", workload="kv", options={"bug": "replay-keeps-suffix"})
-    walks = (with_narrow_walk(replace(test, seed=seed), "diverged logs") for seed in range(8))
-    assert any(run(walk).grade == "invalid" for walk in walks)  # Most walks find it.
+    declaration = shutil.copy(source / "kv.py", tmp_path / f"walked_{bug.replace('-', '_')}.py")
+    test = Test(str(declaration), workload="kv", clients=12, options={"bug": bug, "snapshot_every": 8})
+    assert any(run(drawn(replace(test, seed=number), number)).found_by for number in range(200))
 
 
 @needs_tracer
 @pytest.mark.slow
 @pytest.mark.parametrize(("reaction", "verdict"), [("exit", "valid"), ("read-only", "valid"), ("ignore", "invalid")])
 def test_a_disk_error_exposes_only_a_server_that_ignores_it(reaction, verdict):
-    plan = repeated("write", "disk error", "promote")
-    result = run(Test("logging_store:default", options={"reaction": reaction}, keys=16, plan=plan))
-    assert result.grade == verdict
-    assert "write + disk error" in coverage_of(result).pairs
+    row, _ = search_run(Test("logging_store:default", options={"reaction": reaction}, plan=walk(*[DISK_ERROR] * 8)))
+    assert row.grade == verdict
+    assert "none + fail-disk" in row.sites.pairs
 
 
 @needs_tracer
 @pytest.mark.slow
 @pytest.mark.parametrize(("system", "verdict"), [("quiet", "valid"), ("forgetful", "invalid")])
-def test_a_lost_response_exposes_a_duplicate_also_with_fixed_faults_and_requests(system, verdict):
-    plan = repeated("write", "lost response", "read elsewhere", 4)
-    result = run(Test(f"retrying_store:{system}", workload="kv", clients=12, timeout="500ms", plan=plan))
-    assert result.grade == verdict
-    # The retries outlast the test's timeout, so the fixed requests must keep their own.
-    pinned = next(pinned_tests(result))
-    outcomes = [(op.outcome, op.output) for op in run(pinned).history.operations]
-    assert outcomes == [(op.outcome, op.output) for op in result.history.operations[: len(pinned.requests)]]
+def test_a_lost_response_exposes_a_duplicate(system, verdict):
+    plan = walk(*["serve, lose-response, rest"] * 4)
+    row, result = search_run(Test(f"retrying_store:{system}", workload="kv", clients=12, timeout="500ms", plan=plan))
+    assert (row.grade, repeats_walk(result.test)) == (verdict, verdict == "invalid")
 
 
 @needs_tracer
@@ -254,34 +262,40 @@ def test_a_lost_response_exposes_a_duplicate_also_with_fixed_faults_and_requests
     ("system", "reaction", "verdict", "avoided"),
     [
         ("default", "exit", "valid", ()),
-        ("default", "wall-lease", "unknown", ("clock jump",)),
+        ("default", "wall-lease", "unknown", ("jump",)),
         ("clockless", "wall-lease", "invalid", ()),
     ],
 )
 def test_a_failure_that_needs_a_clock_jump_counts_only_if_that_is_declared(system, reaction, verdict, avoided):
-    plan = repeated("write", "clock jump", "none", 40)
+    plan = walk(*["heal, serve, jump all, read leader, linger"] * 40)
     row, _ = search_run(Test(f"logging_store:{system}", options={"reaction": reaction}, keys=16, plan=plan))
     assert (row.grade, row.sites.avoided) == (verdict, avoided)
 
 
 @needs_tracer
 @pytest.mark.slow
-def test_a_failure_after_needless_jumps_counts_and_becomes_a_regression_test(cli, in_tmp_path):
-    steps = [CombinedStep("write", "disk error", "promote", seed, also=("clock jump",)) for seed in range(8)]
-    test = Test("logging_store:default", options={"reaction": "ignore"}, keys=16, plan=combined(*steps))
+def test_a_failure_after_needless_jumps_counts_and_becomes_a_regression_test(cli):
+    plan = walk(*[f"heal, jump all, {DISK_ERROR}"] * 4)
+    test = Test("logging_store:default", options={"reaction": "ignore"}, plan=plan)
     assert run(test, "runs/default/jump").record.reason_code == "clock-jump"
     assert "clock_jumps=True" in cli("shrink runs/default/jump", expect=254).output
 
     row, result = search_run(test, directory="runs/default/walk")
     assert row.grade == "invalid"
-    assert len(result.plan.combined) < len(steps)
     assert "Same as recorded" in cli("replay", row.directory, expect=1).output
-
-    source = regression_test_source(result)
-    assert "CombinedStep(" in source
-    Path("test_walk.py").write_text(source)
-    namespace = {"__file__": str(Path("test_walk.py").resolve())}
-    exec(source, namespace)
-    [regression_test] = [value for name, value in namespace.items() if name.startswith("test_")]
+    [regression_test] = (value for name, value in emitted_test(result).items() if name.startswith("test_"))
     with pytest.raises(AssertionError, match=r"lost write|stale read"):
         regression_test()
+
+
+@needs_tracer
+@pytest.mark.slow
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("flaw", "size", "verdict", "avoided"),
+    [("three-servers", ("servers", 5), "valid", ("servers",)), ("five-keys", ("keys", 16), "invalid", ())],
+)
+def test_a_size_that_the_search_chose_excuses_only_a_refusal(flaw, size, verdict, avoided):
+    plan = walk(*["heal, isolate leader, serve, burst 20"] * 8)
+    row, _ = search_run(Test("majority_store:system", options={"flaw": flaw}, plan=plan, **dict([size])), (size,))
+    assert (row.grade, row.sites.avoided) == (verdict, avoided)

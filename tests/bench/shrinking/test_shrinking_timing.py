@@ -2,19 +2,17 @@
 
 from collections.abc import Callable
 from dataclasses import replace as changed
-from itertools import islice, pairwise
-from types import SimpleNamespace
-from unittest.mock import patch
+from itertools import islice
 
 import pytest
 from msgspec.structs import replace
 from stored_plans import stored
+from walks import walk
 
-from splitbrain import Fault, Outline, Plan, Request, RunResult, Scene, Test, run
+from splitbrain import Fault, Request, RunResult, Test, WalkStep, run
 from splitbrain.bench.investigation import Investigation
 from splitbrain.bench.shrinking.attempts import ShrinkAttempts
 from splitbrain.bench.shrinking.checkpoint import Checkpoint
-from splitbrain.bench.shrinking.churn_passes import MAX_SHORT_SCENES, churn_windows, tails_before_damage
 from splitbrain.bench.shrinking.drop_interval import with_pause
 from splitbrain.bench.shrinking.failure_hints import hints_of, suspected_requests
 from splitbrain.bench.shrinking.guided_passes import (
@@ -24,11 +22,11 @@ from splitbrain.bench.shrinking.guided_passes import (
     fewer_requests_until_stuck,
     rerolled_cores,
 )
-from splitbrain.bench.shrinking.pass_order import ordered_passes
 from splitbrain.bench.shrinking.passes import fewer_clients
 from splitbrain.bench.shrinking.pinned_test import pinned_tests
 from splitbrain.bench.shrinking.shrinker import shrink
 from splitbrain.bench.shrinking.specific_messages import with_one_message_class
+from splitbrain.bench.shrinking.step_passes import shrink_walk
 from splitbrain.bench.shrinking.workers import Workers
 from splitbrain.support.units import SECOND
 
@@ -84,14 +82,17 @@ def test_rerolls_keep_the_counterexample_and_vary_both_padding_and_seed() -> Non
         assert needed <= {(each.thread, each.f, each.input) for each in test.requests}
 
 
+def has_step(test: Test, step: WalkStep) -> bool:
+    return test.plan is not None and step in test.plan.steps
+
+
 @pytest.mark.slow
-def test_costly_churn_loses_steps_even_if_that_needs_another_seed() -> None:
-    needed = Scene(writes=1, packets=2)
-    plan = Plan([], Outline("30s"), walk=[*[Scene(writes=3)] * 6, needed])
-    trials = trials_of(Test("raft", plan=plan, seed=100), lambda test: test.seed == 2 and needed in test.plan.walk)
-    _, reduce_walk, *_ = ordered_passes(seeds=0)
-    reduce_walk(trials)
-    assert trials.smallest.plan.walk == (needed,)
+def test_a_costly_walk_loses_steps_even_if_that_needs_another_seed() -> None:
+    plan = walk(*["heal, isolate follower, serve, burst 3"] * 6, "isolate leader")
+    needed = plan.steps[-1]
+    trials = trials_of(Test("raft", plan=plan, seed=100), lambda test: test.seed == 2 and has_step(test, needed))
+    shrink_walk(trials, seeds=0)
+    assert trials.smallest.plan.steps == (needed,)
 
 
 def test_removing_requests_gives_up_when_every_proposal_loses_the_failure() -> None:
@@ -144,14 +145,11 @@ def test_a_fault_follows_its_client_when_clients_are_renumbered() -> None:
 
 
 @pytest.mark.slow
-def test_bisection_finds_the_step_that_did_the_damage() -> None:
-    scenes = [Scene(writes=1, ends_at="response", reply_class=number) for number in range(14)]
-    trials = trials_of(
-        Test("raft", plan=Plan([], Outline("30s"), walk=scenes)), lambda test: scenes[4] in test.plan.walk
-    )
-    shortest, *_ = tails_before_damage(trials.original, trials.has_related_failure)
-    assert shortest.plan.walk == tuple(scenes[3:5])
-    assert trials.smallest.plan.walk == tuple(scenes[:5])
+def test_shrinking_finds_the_step_and_the_move_that_did_the_damage() -> None:
+    plan = walk(*["heal, isolate leader, serve"] * 4, "heal, pause follower, serve", *["heal, cut leader, serve"] * 9)
+    trials = trials_of(Test("raft", plan=plan), lambda test: test.plan is not None and "pause" in str(test.plan.steps))
+    shrink_walk(trials, seeds=0)
+    assert trials.smallest.plan.steps == (WalkStep("pause follower", 4),)
 
 
 def test_rerolls_let_a_fault_hit_different_moments_of_a_request() -> None:
@@ -161,17 +159,6 @@ def test_rerolls_let_a_fault_hit_different_moments_of_a_request() -> None:
     clues = changed(hints_of(result), evidence=result.history.operations[-1:])
     leads = {fault.at - each.at for test in rerolled_cores(clues) for each in test.requests}
     assert sum(0 <= lead < SECOND // 25 for lead in leads) > 20
-
-
-@pytest.mark.slow
-def test_windows_cover_every_churn_step_before_the_failure() -> None:
-    scenes = [Scene(writes=1, ends_at="response", reply_class=number) for number in range(14)]
-    walk = run(Test("raft", plan=Plan([], Outline("30s"), walk=scenes), seed=1))
-    late_crash = SimpleNamespace(time=walk.record.ended_at, operations=())
-    with patch("splitbrain.bench.shrinking.churn_passes.failure_of", return_value=late_crash):
-        windows = [test.plan.walk for test in churn_windows(walk)]
-    assert max(map(len, windows)) <= MAX_SHORT_SCENES
-    assert {pair for window in windows for pair in pairwise(window)} == set(pairwise(scenes))
 
 
 def test_a_random_fault_can_concentrate_on_each_message_class() -> None:

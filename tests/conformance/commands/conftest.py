@@ -73,11 +73,10 @@ def observed_failures(monkeypatch):
 
 def _search_early(trigger, monkeypatch):
     """Let the first runs of a search make the choices that it otherwise makes after dozens of runs."""
-    monkeypatch.setattr(search_tuning, "NODE_CHURN_EVERY", 1)
-    monkeypatch.setattr(search_tuning, "DENSE_EVERY", 1)
-    churn = Variant("walk", servers=5)
-    of_stores = (Variant("aimed", large_values=trigger == "value"), Variant("narrow", servers=5), RANDOM)
-    of_nodes = (Variant("drawn", servers=5), churn)
+    monkeypatch.setattr(search_tuning, "WALKS_EVERY", 1)
+    walk = Variant("walk", servers=5)
+    of_stores = (Variant("aimed", large_values=trigger == "value"), walk, RANDOM)
+    of_nodes = (Variant("drawn", servers=5), walk)
     for name in ("STORES", "STORES_WITHOUT_FAILOVER"):
         monkeypatch.setattr(rotation, name, replace(getattr(rotation, name), first=of_stores))
     monkeypatch.setattr(rotation, "NODES", replace(rotation.NODES, opening=(), first=of_nodes))

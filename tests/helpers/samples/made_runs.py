@@ -59,7 +59,9 @@ class RunBuilder:
             Unit(fault=Fault(unit=unit, family=family, at=first * MS, lasts=MS, delay=stall * MS), grudge=tuple(grudge))
         )
 
-    def failed(self, *, minimal: bool = False, blamed: int = 0, changes: tuple = (), **recorded: Any) -> FailedRun:
+    def failed(
+        self, *, minimal: bool = False, blamed: int = 0, repeats_walk: bool = False, **recorded: Any
+    ) -> FailedRun:
         """All operations are the evidence of a stale read, unless `recorded` has another failure."""
         history = History.from_events(sorted(self.events, key=lambda each: each.time))
         verdicts = [] if recorded.keys() - {"place"} else [invalid_verdict(history, "stale read", range(len(history)))]
@@ -78,7 +80,7 @@ class RunBuilder:
             tuple(self.units),
             made.findings,
             made.liveness,
-            changes=changes,
+            repeats_walk=repeats_walk,
             exchanges=tuple(self.exchanges),
         )
         played = FinishedRun(history, summary, [each.fault for each in self.units], runtime)

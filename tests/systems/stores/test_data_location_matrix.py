@@ -15,9 +15,9 @@ from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.bench.campaign.grouping.tally import Tally
 from splitbrain.bench.runtimes.tracer.isolation import ISOLATION_VARIABLE, ISOLATIONS
 from splitbrain.bench.runtimes.tracer.self_test import isolation_unavailable_reason
-from splitbrain.bench.search.churn.run import has_tested_little
 from splitbrain.bench.search.coverage_table import CoverageTable
 from splitbrain.bench.search.crash_points.planning import first_aim, with_crash_point_plan
+from splitbrain.bench.search.walks import has_tested_little
 from splitbrain.reports.model.failure import cause
 
 pytestmark = [needs_tracer, pytest.mark.slow]

@@ -16,16 +16,7 @@ from splitbrain.reports.model.run_counts import RunCounts
 
 pytestmark = pytest.mark.slow
 
-WORK = {
-    "aimed": 500,
-    "drawn": 2000,
-    "walk": 1000,
-    "dense": 3000,
-    "stall": 1000,
-    "hot": 500,
-    "combined": 1000,
-    "narrow": 1000,
-}
+WORK = {"aimed": 500, "drawn": 2000, "walk": 1000, "stall": 1000}
 
 
 def etcd(**options):
@@ -37,9 +28,9 @@ def passed(job):
     plan = job.test.plan
     moves = plan.aim.moves if plan and plan.aim else ()
     faults = {"kill": 1} | {name: 1 for move, name in (("blackout", "power"), ("idle", "idle")) if move in moves}
-    pairs = ("write + kill", "write + kill", "admin + pause") if plan and plan.combined else ()
+    pairs = ("none + kill", "none + kill", "election + pause") if plan and plan.steps else ()
     sites = RunCoverage(seen=("a", "b"), tried=("a",) if moves else (), has_sites=True, pairs=pairs)
-    lengths = {"scenes": len(plan.walk), "steps": len(plan.steps)} if plan else {}
+    lengths = {"steps": len(plan.steps)} if plan else {}
     effort = job.effort and replace(job.effort, work=WORK[job.effort.kind], **lengths)
     row = row_without_result(job, "valid", "")
     return replace(row, tested=RunCounts(episodes=faults), sites=sites, effort=effort or row.effort)
@@ -60,11 +51,10 @@ def search(tests, seeds, row_of=passed, runs=None):
 
 
 def test_a_short_search_of_a_store():
-    assert search([etcd()], 3)[0] == [
-        "Tried: crash-point injection (1 of 2 points), combined walks (40 steps, 2 of 48 pairs), "
-        "narrow walks (60 steps), skipped time",
-        "Not reached: random faults, thread suspension, hot-key runs, power failures, large values, 5 servers. "
-        "About 14 more runs would reach them (--seeds 17)",
+    assert search([etcd()], 8)[0] == [
+        "Tried: walks (210 steps, 2 of 73 pairs), crash-point injection (1 of 2 points), skipped time",
+        "Not reached: random faults, thread suspension, power failures, large values, 5 servers. "
+        "About 6 more runs would reach them (--seeds 14)",
     ]
 
 
@@ -72,9 +62,9 @@ def test_a_short_search_of_a_store():
 def test_the_suggested_command_continues_the_search_and_reaches_the_rest(tmp_path, seeds):
     advice = search([etcd()], seeds, runs=tmp_path)[0][1]
     assert advice.endswith(
-        f"About {17 - seeds} more runs would reach {'them' if seeds < 12 else 'this'} (--seeds {17 - seeds})"
+        f"About {14 - seeds} more runs would reach {'them' if seeds < 12 else 'this'} (--seeds {14 - seeds})"
     )
-    lines, jobs = search([etcd()], 17 - seeds, runs=tmp_path)
+    lines, jobs = search([etcd()], 14 - seeds, runs=tmp_path)
     assert (len(lines), jobs[-1].test.servers) == (1, 5)
 
 
@@ -133,7 +123,7 @@ def test_the_estimate_is_the_shortest_search_that_reaches_everything(test, seeds
     [
         ({"servers": 5}, ["5 servers"]),
         ({"options": {"values": "small"}}, ["large values"]),
-        ({"faults": "kill"}, ["narrow walks", "power failures", "skipped time", "5 servers"]),
+        ({"faults": "kill"}, ["power failures", "skipped time", "5 servers"]),
         ({"faults": "partition"}, ["crash-point injection", "large values", "power failures"]),
     ],
 )
@@ -143,32 +133,30 @@ def test_features_that_an_option_rules_out_are_not_listed(options, ruled_out):
     assert not [name for name in ruled_out if name in "".join(lines)]
 
 
-@pytest.mark.parametrize(
-    ("avoided", "name"), [("servers", "5 servers"), ("narrow", "narrow walks"), ("large values",) * 2]
-)
+@pytest.mark.parametrize(("avoided", "name"), [("servers", "5 servers"), ("large values",) * 2])
 def test_features_that_the_system_has_refused_are_not_listed(avoided, name):
     lines = search([etcd()], 1, lambda job: replace(passed(job), sites=RunCoverage(avoided=(avoided,), has_sites=True)))
     assert name not in "".join(lines[0])
 
 
 def test_a_server_without_files_is_promised_no_further_crash_point_runs():
-    tried, not_reached = search([etcd()], 2, lambda job: replace(passed(job), sites=RunCoverage()))[0]
+    tried, not_reached = search([etcd()], 9, lambda job: replace(passed(job), sites=RunCoverage()))[0]
     assert "crash-point injection (saw no file changes)" in tried
     assert "power failures" not in not_reached
     assert "large values" not in not_reached
 
 
 def test_a_planned_feature_without_an_effect_is_neither_tried_nor_promised():
-    tried, not_reached = search([etcd()], 1, lambda job: replace(passed(job), tested=RunCounts()))[0]
+    tried, not_reached = search([etcd(servers=1)], 1, lambda job: replace(passed(job), tested=RunCounts()))[0]
     assert tried == "Tried: crash-point injection (1 of 2 points). Planned without effect: skipped time"
     assert "skipped time" not in not_reached
 
 
 def test_an_inconclusive_run_has_tried_nothing():
     def row_of(job):
-        return replace(passed(job), grade="vacuous" if job.effort.kind == "combined" else "valid")
+        return replace(passed(job), grade="vacuous" if job.effort.kind == "walk" else "valid")
 
-    assert search([etcd()], 2, row_of)[0][0].endswith("skipped time. Planned without effect: combined walks")
+    assert search([etcd()], 8, row_of)[0][0].endswith("skipped time. Planned without effect: walks")
 
 
 def test_a_run_with_an_unconfirmed_failure_has_tried_its_strategy():
@@ -180,7 +168,7 @@ def test_a_run_with_an_unconfirmed_failure_has_tried_its_strategy():
 
 def test_several_systems_share_the_lines():
     assert search([Test(system) for system in ("paxos", "primary_backup", "ping_pong")], 10)[0][1] == (
-        "Not reached: in paxos and primary_backup: quorum churn, dense walks, combined walks; "
+        "Not reached: in paxos and primary_backup: walks; "
         "in primary_backup: 5 servers. About 19 more runs per configuration would reach them (--seeds 29)"
     )
 

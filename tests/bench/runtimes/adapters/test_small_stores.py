@@ -8,14 +8,15 @@ from contextlib import closing
 
 import pytest
 from lagging_store import Replicas
+from msgspec.structs import replace
 from traced import Host, needs_tracer
+from walks import walk
 
 from splitbrain import Aim, Fault, Outline, Plan, Test, UsageError, run
 from splitbrain.bench.cli import main
 from splitbrain.bench.cli.stale_read_hint import stale_read_hint
 from splitbrain.bench.runtimes.adapters.localhost_ports import localhost_ports
 from splitbrain.bench.runtimes.adapters.server import Server
-from splitbrain.bench.search.churn.planning import with_churn_plan
 from splitbrain.bench.search.coverage_table import CoverageTable
 from splitbrain.bench.search.scheduler import Scheduler, kinds_of
 from splitbrain.bench.shrinking.pinned_test import pinned_tests
@@ -152,16 +153,16 @@ def test_a_majority_without_its_primary_must_serve_only_if_it_can_fail_over(cli,
     assert json.loads(results.read_text())["record"]["unserved_majority"] == servers
 
 
-def test_a_store_with_a_lone_primary_starts_with_crash_points_and_gets_walks():
+def test_a_store_with_a_lone_primary_starts_with_walks():
     test = Test(system="lagging_store:grouped", seed=1)
-    assert {"combined", "narrow"} <= {*kinds_of(test)}
-    assert Scheduler(test, kinds_of(test), CoverageTable()).next_test(0, test).test.plan.aim is not None
+    assert "aimed" in kinds_of(test)
+    assert Scheduler(test, kinds_of(test), CoverageTable()).next_test(0, test).test.plan.steps
 
 
 @pytest.mark.slow
-def test_churn_stays_within_its_group():
+def test_a_walk_stays_within_its_group():
     test = Test(system="lagging_store:grouped", seed=1, faults="partition", clients=3)
-    result = run(with_churn_plan(test, 4))
+    result = run(replace(test, plan=walk(*["heal, isolate leader, serve"] * 4, group="b")))
     isolated = [
         [side.strip("{}").replace(",", "") for side in each.detail.split(" / ")] for each in result.record.effects
     ]

@@ -49,7 +49,7 @@ def test_an_immediately_cancelled_request_is_not_sent() -> None:
     bench, line = Pipe()
     with line:
         with bench:
-            bench.send(((0, 0, "write", "x", 1, 0, "c0"), Site("n1", {}, Path(), {}, {}, dial, 1.0), False))
+            bench.send(((0, 0, "write", "x", 1, 0, "c0"), Site("n1", {}, Path(), {}, {}, dial, 1.0), False, False))
             bench.send(Cancel())
             (worker := Thread(target=serve, args=(WorkerCode(Store(), Store()), line))).start()
             answer = bench.recv()
