@@ -41,6 +41,7 @@ WALK_KEYS: Final = 16
 """The keys of a walk with several groups, or whose writes overwrite. A lost value then stays lost for many steps."""
 WALK_CLIENTS_PER_SERVER: Final = 4
 """Some clients wait long for a response, and the others must still be able to reach their server."""
+CROWD_KEYS, CROWD_CLIENTS = 32, 10
 LAB_CLIENTS: Final = 5
 """Each client is a process. Five allow for concurrent requests while some clients still believe in an old leader."""
 

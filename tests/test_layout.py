@@ -21,9 +21,9 @@ ORDERS = {
     "reports": ("formatting", "events", "counterexample", "model", "metrics", "terminal", "traffic", "trace", "html"),
     "bench": (
         *("exit_codes", "verdict_guard", "definition", "workloads", "runtimes", "applications", "storage", "checking"),
-        *("recorder", "runner", "time_budget", "diagnosis", "pipeline"),
+        *("recorder", "runner", "walks", "time_budget", "diagnosis", "pipeline"),
         *("secondary_failures", "investigation", "date_fallback"),
-        *("walks", "shrinking", "search", "regression", "model_checking", "campaign"),
+        *("shrinking", "search", "regression", "model_checking", "campaign"),
         *("labs", "kits", "testing", "web", "cli"),
     ),
     "bench.pipeline": (

@@ -26,10 +26,10 @@ from ..runner.operation_times import narrowed
 from ..runner.prepared_run import PreparedRun
 from ..runner.progress import Progress
 from ..runner.run_record import warnings_of
-from ..runner.runner import Runner
 from ..runtimes.kind import RuntimeConfig
 from ..runtimes.nested_loop import own_loop
 from ..storage.run_directory import CAPTURE, DATA
+from ..walks.runners import runner_of
 from .run_writer import RunWriter
 from .slow_run import SlowRunWatcher
 
@@ -90,13 +90,12 @@ def execute_test(
     """Start the nodes, and drive the clients through the faults and the recovery."""
     test = prepared.test
     system = prepared.system
-    workload = prepared.workload
     on_progress = progress or (lambda _: None)
     # Monitors check invariants on node objects, which only a mode with `inspect` exposes.
     has_monitors = bool(system.monitors) and prepared.kind.inspect is not None
     live_checker = live_checker_for(prepared, has_monitors=has_monitors)
     with closing(EventRecorder(writer.journal, live_checker)) as events:
-        runner = Runner(test, system, workload, prepared.plan, events)
+        runner = runner_of(prepared, events)
 
         def report_wait(waiting_for: str) -> None:
             if runner.done or runner.has_final_state:

@@ -11,7 +11,7 @@ an `Undo` with the fault's id (`fault.unit`). Three kinds of faults differ:
 """
 
 import heapq
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from itertools import cycle, islice
 from typing import NamedTuple
@@ -35,7 +35,7 @@ from .controllers.interface import FaultController
 from .controllers.outage import OutageController, OutageRequests
 from .controllers.plan_clock import NEVER, PlanClock
 from .controllers.scenario import ScenarioController
-from .plan_kind import plan_kind
+from .plan_kind import Steering, plan_kind
 from .prepared_run import deploy
 from .requests.backoff import Backoff
 from .requests.key_guard import FreeKeys, GuardReads, KeyGuard
@@ -47,7 +47,7 @@ from .startup.startup_wait import StartupRequests, StartupWait
 
 
 def build_fault_phase(
-    test: Test, system: System, workload: Workload, calls: Calls, plan: Plan
+    test: Test, system: System, workload: Workload, calls: Calls, plan: Plan, steer: Callable[[Calls], Steering] | None
 ) -> tuple[FaultPhase, Generator]:
     """Build the fault phase, and the generator of the clients' requests during it."""
     outline = plan.outline
@@ -61,7 +61,8 @@ def build_fault_phase(
     # `FreeKeys` drops requests, which a user's workload may not tolerate.
     if guard is not None and not is_users(test.workload):
         calls = replace(calls, faults=FreeKeys(guard, calls.faults))
-    steering = kind.steering(test, system, workload, calls, plan)
+    assert plan.has_walk == (steer is not None)
+    steering = steer(calls) if steer else kind.steering(test, system, workload, calls, plan)
     observers: list[Action] = []
     if system.fault_model.traced:  # simulated external programs
         observers.append(TrackCrashPoints(steering.selector if steering else None, suspender))

@@ -22,7 +22,7 @@ lazy from .prepared_run import PreparedRun
 
 PLAN_KINDS: Final[dict[RunKind, str]] = {
     "aimed": "splitbrain.bench.runner.crash_points.plan:CrashPointPlan",
-    "walk": "splitbrain.bench.walks.plan:WalkPlan",
+    "walk": "splitbrain.bench.runner.walk_plan:WalkPlan",
     "stall": "splitbrain.bench.runner.suspension_plan:StallPlan",
 }
 """The classes are loaded late, because a run with random faults needs none."""

@@ -28,6 +28,8 @@ class Variant:
     """They cost more, but reach compactions and file rotation."""
     is_brief: bool = False
     """Whether a crash-point run only restarts a server a few times."""
+    is_crowded: bool = False
+    """Whether the walks of Python code have many keys and clients. That slows them, but some bugs need it."""
     servers: int = 0
     """The cluster size, or 0 for the test's. Some bugs need two absent servers, but most show sooner with three."""
 
@@ -79,10 +81,10 @@ STORES: Final = Rotation(
         *[WALK] * 7,
         Variant("aimed"),
         Variant("stall"),  # If the servers have one thread, random faults replace it, and count as the run below.
-        Variant("aimed", knobs="low"),
-        BRIEF_LARGE_VALUES,
-        Variant("drawn", knobs="default"),
         replace(WALK, appends=False),
+        Variant("aimed", knobs="low"),
+        Variant("drawn", knobs="default"),
+        BRIEF_LARGE_VALUES,
         replace(WALK, servers=5),
     ),
     later=(Variant("aimed", appends=True), Variant("aimed", large_values=True), RANDOM_APPENDS, RANDOM),
@@ -129,8 +131,8 @@ NODES: Final = Rotation(
     opening=(*[RANDOM] * 7, RANDOM_LOW_KNOBS, RANDOM_APPENDS, *[RANDOM] * 11),
     first=(replace(WALK, servers=3),),
     later=(
-        replace(WALK, servers=3, appends=False),
         replace(WALK, servers=5),
+        replace(WALK, servers=3, appends=False, is_crowded=True),
         *[replace(WALK, servers=3)] * 2,
         replace(WALK, servers=5, appends=False),
         replace(WALK, servers=4),

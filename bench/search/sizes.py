@@ -19,6 +19,7 @@ from ..definition.defaults import defaults_of
 from ..definition.test import Test
 from ..runner.preparation import resolve
 from ..runner.prepared_run import deploy
+from .rotation import Variant
 
 SIZES: Final = ("operations", "rate", "keys", "servers", "clients", "timeout")
 
@@ -52,27 +53,34 @@ def for_random_run(test: Test, earlier_runs: int, fixed: Collection[str], server
     return {"operations": operations} if is_free and is_shorter and not needs_whole_run else {}
 
 
-def for_walk(test: Test, servers: int, fixed: Collection[str]) -> dict[str, int]:
-    """Choose this many servers if possible. External programs also get enough keys, and several clients per server."""
+def for_walk(test: Test, variant: Variant, fixed: Collection[str]) -> dict[str, int]:
+    """Choose the variant's servers if possible, and enough keys and clients. Each external server needs several."""
     system, _ = resolve(test)
     if not system.fault_model.traced:
-        return with_servers(test, servers, fixed) if servers else {}
-    sizes = {"servers": servers} if "servers" not in fixed and _can_grow(test, servers) else {}
+        sizes = with_servers(test, variant.servers, fixed) if variant.servers else {}
+        crowd = _at_least(test, fixed, search_tuning.CROWD_KEYS, search_tuning.CROWD_CLIENTS)
+        return sizes | crowd if variant.is_crowded else sizes
+    has_clients = "clients" not in fixed or test.clients >= variant.servers
+    can_grow = "servers" not in fixed and has_clients and _can_grow(test, variant.servers)
+    sizes = {"servers": variant.servers} if can_grow else {}
     groups = deploy(system, replace(test, **sizes)).groups
-    needs_keys = test.workload != "kv" or len({*groups.values()}) > 1
-    if needs_keys and "keys" not in fixed and 1 < test.keys < search_tuning.WALK_KEYS:
-        sizes["keys"] = search_tuning.WALK_KEYS
+    keys = search_tuning.WALK_KEYS if test.workload != "kv" or len({*groups.values()}) > 1 else 0
     clients = search_tuning.WALK_CLIENTS_PER_SERVER * len(groups)
-    if clients_choose_server(system):
-        clients = search_tuning.LAB_CLIENTS
-    if "clients" not in fixed and test.clients < clients:
-        sizes["clients"] = clients
-    return sizes
+    return sizes | _at_least(test, fixed, keys, search_tuning.LAB_CLIENTS if clients_choose_server(system) else clients)
 
 
 def with_servers(test: Test, servers: int, fixed: Collection[str]) -> dict[str, int]:
     is_possible = "servers" not in fixed and servers != test.servers and _can_resize(test, servers)
     return {"servers": servers} if is_possible else {}
+
+
+def _at_least(test: Test, fixed: Collection[str], keys: int, clients: int) -> dict[str, int]:
+    sizes = {}
+    if "keys" not in fixed and 1 < test.keys < keys:
+        sizes["keys"] = keys
+    if "clients" not in fixed and test.clients < clients:
+        sizes["clients"] = clients
+    return sizes
 
 
 def _can_resize(test: Test, servers: int) -> bool:

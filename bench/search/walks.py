@@ -22,9 +22,9 @@ from ..pipeline.run import RunResult
 from ..runner.preparation import resolve
 from ..runner.requests.read_only import reads_of
 from ..runner.requests.scenario import plain_writes
+from ..shrinking.recordings import recordings
 from ..walks.abilities import abilities_of
 from ..walks.planning import draw_steps, has_faults
-from ..walks.recording import recordings
 from ..walks.translation import steps_of
 from . import sizes
 from .cost_accounting import work_of
@@ -133,7 +133,7 @@ class Walks(SearchStrategy):
         return (is_traced(test) or _leaves_requests_open(test)) and any(map(has_faults, abilities_of(test).values()))
 
     def plan_run(self, test: Test, state: SearchState) -> PlannedRun:
-        chosen = sizes.for_walk(test, state.variant.servers, state.fixed)
+        chosen = sizes.for_walk(test, state.variant, state.fixed)
         test = replace(test, **chosen)
         if is_traced(test):
             random = stream(test.seed, "nemesis", "walk")

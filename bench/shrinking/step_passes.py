@@ -17,10 +17,10 @@ from ..definition.recorded_walk import repeats_walk, with_steps
 from ..definition.test import Test
 from ..pipeline.run import RunResult
 from ..runner.preparation import prepare
-from ..walks.recording import pinned, recordings
 from ..walks.translation import steps_of
 from .attempts import ShrinkAttempts
 from .passes import Candidates, remove_chunks
+from .recordings import pinned, recordings
 
 type Steps = tuple[WalkStep, ...]
 

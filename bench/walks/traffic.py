@@ -96,18 +96,18 @@ class Traffic:
 
     # Single requests. Each returns None if the server has no idle client.
 
-    def write(self, server: str, *, follows: bool = False, timeout: int = 0) -> Call | None:
+    def write(self, server: str, *, follows: bool = False, timeout: int = 0, key: Value = None) -> Call | None:
         """With `follows`, the client follows rejections to other servers, and retries."""
-        return self._send(self._operations.write(self.key), server, follows, timeout)
+        return self._send(self._operations.write(self.key if key is None else key), server, follows, timeout)
 
     def read(self, server: str, *, follows: bool = False, key: Value = None) -> Call | None:
         """By default, read the key of the last acknowledged write, which a server that is behind lacks."""
         return self._send(self._operations.read(self._acknowledged_key if key is None else key), server, follows)
 
-    def mixed(self, server: str) -> Call | None:
+    def mixed(self, server: str, key: Value = None) -> Call | None:
         if self._calls.reconfigure is not None and self._random.random() < RECONFIGURATIONS:
             return self._send(self._calls.reconfigure(), server, follows=True)
-        return self.read(server) if self._random.random() < READS else self.write(server)
+        return self.read(server) if self._random.random() < READS else self.write(server, key=key)
 
     def idle_threads(self, server: str) -> list[int]:
         contact, busy = self.contact_for(server), self._driver.clients.open
@@ -136,7 +136,8 @@ class Traffic:
             if self._has_moved:
                 self._read_elsewhere()
             for server in dict.fromkeys(moments.claimants):
-                if server in self._contacts and not (moments.reached or self._has_open_write(server)):
+                may_serve_key = server in self._contacts and server in self._cluster.group_of[self.home].members
+                if may_serve_key and not (moments.reached or self._has_open_write(server)):
                     self._try_claimant(server)
             moments.claimants.clear()
 
@@ -163,7 +164,7 @@ class Traffic:
         width = self._random.choice((1, 2, 4)) if self._is_external else 1
         for left in range(count, 0, -width):
             calls = [self._request_of_burst() for _ in range(min(width, left))]
-            if self._moments.reached or not (yield from self.finish(calls)):
+            if not (yield from self.finish(calls)) or self._moments.reached:
                 return
 
     def read_all_keys(self) -> Steps:
@@ -229,10 +230,10 @@ class Traffic:
         )
 
     def _request_of_burst(self) -> Call | None:
-        if self.has_routing:
-            return self.mixed("")
         key = self._random.choice(self.keys) if self._random.random() < OTHER_KEYS else self.key
-        return self._send(self._operations.write(key), self.homes.get(key, self.home), follows=True)
+        if self.has_routing:
+            return self.mixed("", key)
+        return self.write(self.homes.get(key, self.home), follows=True, key=key)
 
     def _send(self, request: Request | None, server: str, follows: bool, timeout: int = 0) -> Call | None:
         """Without a `request`, the workload makes one."""

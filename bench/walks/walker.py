@@ -12,6 +12,7 @@ Methods that wait are coroutines: read `yield from` as `await`.
 
 from collections.abc import Sequence
 from dataclasses import replace
+from itertools import cycle
 from random import Random
 from typing import Final
 
@@ -53,12 +54,12 @@ class Walker(Driver):
         pace = Pace(model, test.timeout)
         if clients_choose_server(system):  # A course kit cannot know the solution's election timeout.
             pace.max_wait = max(pace.max_wait, test.timeout)
+        operations = Operations(calls, reads_of(workload, calls), random)
         clients = Clients(lambda call, update: traffic.update(call, update))
-        super().__init__(test, first_unit, pace.max_wait, clients, _closing_requests(calls, contacts))
+        super().__init__(test, first_unit, pace.max_wait, clients, _closing_requests(calls, operations, contacts))
 
         self.moments = Moments(random)
         cluster = Cluster(self, self.moments, abilities, model, random)
-        operations = Operations(calls, reads_of(workload, calls), random)
         traffic = Traffic(self, cluster, self.moments, pace, operations, calls, system, contacts, random)
         self._scope = Scope(self, cluster, traffic, self.moments, pace, model, random)
         self._walk = steps
@@ -182,8 +183,8 @@ class Walker(Driver):
         return False
 
 
-def _closing_requests(calls: Calls, contacts: Sequence[str]) -> list[Request]:
-    """Return the final requests, and a probe of each kind for each server's first client.
+def _closing_requests(calls: Calls, operations: Operations, contacts: Sequence[str]) -> list[Request]:
+    """Return the final requests, then a write to each key, and a probe of each kind. The servers take turns.
 
     A recording must list them, because their values depend on the earlier requests. If the final requests depend on
     responses, there are none: such a walk has the usual recovery, and is stored as its steps.
@@ -191,5 +192,10 @@ def _closing_requests(calls: Calls, contacts: Sequence[str]) -> list[Request]:
     if not isinstance(calls.final, tuple):
         return []
     threads = [contacts.index(server) for server in dict.fromkeys(contacts)]
-    probes = [replace(probe(), thread=thread) for thread in threads for probe in calls.probes]
-    return [*calls.final, *probes]
+    thread_of = dict(zip(operations.keys, cycle(threads)))  # One client reads a key before it overwrites it.
+    writes = filter(None, map(operations.write, operations.keys))
+    requests = (*calls.final, *writes, *(probe() for probe in calls.probes))
+    return [
+        request if request.thread is not None else replace(request, thread=thread_of.get(request.key, thread))
+        for request, thread in zip(requests, cycle(threads))
+    ]

@@ -40,7 +40,7 @@ class Schedule(NamedTuple):
 SCHEDULES = {
     # The voter restarts before the winner's first entry. The old leader returns, and asks for a vote in the same term.
     "unsaved-vote": Schedule(
-        ["heal, serve, isolate leader, watch election, wait, heal, isolate actor, power all, requests 3, rest"] * 20,
+        ["heal, serve, isolate leader, watch election, wait", "heal, isolate actor, power all, rest, serve"] * 20,
         ("one-leader-per-term",),
     ),
     # Figure 8: two leaders get different entries. The first spreads its entry, and then the second overwrites it.
@@ -51,7 +51,7 @@ SCHEDULES = {
     ),
     # An overtaken request removes committed entries from the follower, just before it takes over.
     "truncation-without-conflict": Schedule(
-        ["delay, heal, serve, requests 5, count 16, wait, isolate leader"] * 60, ("not linearizable", "out of range")
+        ["delay, requests 5, count 16, wait, heal, isolate leader, serve"] * 60, ("not linearizable", "out of range")
     ),
     # Responses are lost, and the retries reach servers that have restarted from a snapshot.
     "snapshot-without-duplicate-table": Schedule(

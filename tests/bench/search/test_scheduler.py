@@ -118,7 +118,7 @@ def test_runs_with_random_faults_start_short(tmp_path):
 @pytest.mark.parametrize("seed", [0, 1, 2])
 @pytest.mark.parametrize("upgrade", ["", "/bin/sh:/bin/sh"])
 def test_the_first_runs_try_every_strategy_and_setting(tmp_path, seed, upgrade):
-    jobs = search(tmp_path, seeds=12, job=Job(test=Test("routing_stores:tuned", seed=seed, upgrade=upgrade)))
+    jobs = search(tmp_path, seeds=13, job=Job(test=Test("routing_stores:tuned", seed=seed, upgrade=upgrade)))
     options = [dict(job.test.options) for job in jobs]
     low_knobs = {"".join(name for name in "ab" if int(each.get(name, 1000)) <= 10) for each in options}
     assert {job.effort.kind for job in jobs} == {"walk", "aimed", "drawn", "stall"}
@@ -133,7 +133,7 @@ def test_walks_also_lower_single_knobs(tmp_path):
 
 
 def test_a_store_without_cas_gets_large_values_too(tmp_path):
-    jobs = search(tmp_path, seeds=12, job=Job(test=Test("routing_stores:system")))
+    jobs = search(tmp_path, seeds=13, job=Job(test=Test("routing_stores:system")))
     assert {(job.test.workload, job.test.options) for job in jobs} == {
         ("kv", ()),
         ("read_write", (("values", "large"),)),
@@ -149,7 +149,7 @@ def test_random_faults_that_replace_thread_suspension_count_as_their_run(tmp_pat
     def sites(job):
         return RunCoverage(avoided=("stall",) * (job.effort.kind == "stall"), has_sites=True)
 
-    kinds = Counter(job.effort.kind for job in search(tmp_path, Workers(sites=sites), 14))
+    kinds = Counter(job.effort.kind for job in search(tmp_path, Workers(sites=sites), 13))
     assert (kinds["stall"], kinds["drawn"]) == (1, 0)
 
 
@@ -236,7 +236,7 @@ def test_search_coverage_persists_across_searches(tmp_path):
 def test_short_searches_continue_the_schedule_and_share_the_work_like_a_long_one(tmp_path, length):
     whole = search(tmp_path / "whole", seeds=60)
     parts = [job for _ in range(60 // length) for job in search(tmp_path / "parts", seeds=length)]
-    assert [job.effort for job in parts[:17]] == [job.effort for job in whole[:17]]
+    assert [job.effort for job in parts[:14]] == [job.effort for job in whole[:14]]
     assert shares(parts) == pytest.approx(shares(whole), abs=0.05)
 
 

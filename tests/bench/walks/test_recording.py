@@ -13,7 +13,7 @@ from walks import drawn, walk
 from splitbrain import Test, run
 from splitbrain.bench.definition.choices import as_new_walks
 from splitbrain.bench.definition.recorded_walk import is_reduced, repeats_walk, without_walk
-from splitbrain.bench.walks.recording import pinned, recordings
+from splitbrain.bench.shrinking.recordings import pinned, recordings
 from splitbrain.reports.model.failure import failure_of, failures_of
 
 MAELSTROM_NODE = Path(__file__).parents[1] / "runtimes" / "maelstrom" / "maelstrom_nodes" / "quorum.py"
@@ -62,7 +62,7 @@ def test_a_correct_external_server_passes_and_each_walk_repeats_exactly(tmp_path
 @needs_tracer
 @pytest.mark.slow
 def test_faults_at_file_calls_repeat_exactly():
-    plan = walk(*["restart writer, serve, burst 9", "power writer, serve, burst 9"] * 3)
+    plan = walk(*["restart writer, serve, burst 9", "fail-disk writer, serve, burst 9"] * 3)
     result = assert_passes_and_repeats(Test("logging_store:default", clients=4, plan=plan))
     assert any(effect.place for effect in result.record.effects)
 
@@ -79,10 +79,10 @@ def test_retries_repeat_exactly():
 @pytest.mark.slow
 def test_a_walk_of_a_maelstrom_program_repeats_exactly():
     node = shlex.join([sys.executable, str(MAELSTROM_NODE)])
-    plan = walk(*["heal, watch response, read leader, wait, isolate actor, rest"] * 2)
+    plan = walk(*["heal, count 3, read leader, wait, isolate actor, rest"] * 2)
     test = Test("maelstrom", binaries={"node": node}, workload="lin_kv", mode="simulated", servers=3, plan=plan)
     result = run(test)
-    assert "response + isolate" in result.timing.walk.pairs.values()
+    assert "packet + isolate" in result.timing.walk.pairs.values()
     assert run(recordings(result)[-1]).record.event_log == result.record.event_log
 
 

@@ -74,7 +74,7 @@ def observed_failures(monkeypatch):
 def _search_early(trigger, monkeypatch):
     """Let the first runs of a search make the choices that it otherwise makes after dozens of runs."""
     monkeypatch.setattr(search_tuning, "WALKS_EVERY", 1)
-    walk = Variant("walk", servers=5)
+    walk = Variant("walk", servers=5, is_crowded=True)
     of_stores = (Variant("aimed", large_values=trigger == "value"), walk, RANDOM)
     of_nodes = (Variant("drawn", servers=5), walk)
     for name in ("STORES", "STORES_WITHOUT_FAILOVER"):

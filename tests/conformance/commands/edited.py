@@ -111,7 +111,7 @@ def take():
 
 
 def deploy_shelf(servers, bug):
-    """Idle servers let the search use walks, which choose more keys."""
+    """Some walks of the search choose more keys."""
     names = [f"s{number}" for number in range(1, servers + 1)]
     return Deployment(dict.fromkeys(names, Shelf), dict.fromkeys(names, "server"), Client)
 

@@ -13,7 +13,7 @@ import pytest
 
 pytestmark = [pytest.mark.slow, pytest.mark.sample]
 
-SEEDS = {"counter": "--faults kill --seeds 6", "shelf": "--seeds 21"}
+SEEDS = {"counter": "--faults kill --seeds 6", "shelf": "--seeds 29"}
 """The search's first run with more keys has the seed 20."""
 
 

@@ -11,6 +11,7 @@ from splitbrain.bench.campaign.execution.plan import CampaignPlan
 from splitbrain.bench.campaign.execution.search_jobs import SearchJobs
 from splitbrain.bench.campaign.grouping.tally import Tally
 from splitbrain.bench.campaign.output.search_coverage import coverage_sentences
+from splitbrain.reports.formatting.text import pluralize
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.model.run_counts import RunCounts
 
@@ -52,17 +53,17 @@ def search(tests, seeds, row_of=passed, runs=None):
 
 def test_a_short_search_of_a_store():
     assert search([etcd()], 8)[0] == [
-        "Tried: walks (210 steps, 2 of 73 pairs), crash-point injection (1 of 2 points), skipped time",
+        "Tried: walks (210 steps, 2 of 78 pairs), crash-point injection (1 of 2 points), skipped time",
         "Not reached: random faults, thread suspension, power failures, large values, 5 servers. "
         "About 6 more runs would reach them (--seeds 14)",
     ]
 
 
-@pytest.mark.parametrize("seeds", [1, 3, 12])
+@pytest.mark.parametrize("seeds", [1, 3, 13])
 def test_the_suggested_command_continues_the_search_and_reaches_the_rest(tmp_path, seeds):
     advice = search([etcd()], seeds, runs=tmp_path)[0][1]
     assert advice.endswith(
-        f"About {14 - seeds} more runs would reach {'them' if seeds < 12 else 'this'} (--seeds {14 - seeds})"
+        f"About {pluralize(14 - seeds, 'more run')} would reach {'them' if seeds < 13 else 'this'} (--seeds {14 - seeds})"
     )
     lines, jobs = search([etcd()], 14 - seeds, runs=tmp_path)
     assert (len(lines), jobs[-1].test.servers) == (1, 5)
@@ -100,7 +101,7 @@ def test_a_pass_names_what_the_declaration_rules_out():
         (etcd(faults="kill"), 1),
         (etcd(servers=5), 4),
         (Test("primary_backup"), 5),
-        (Test("raft", faults="partition"), 21),
+        (Test("raft", faults="partition"), 20),
     ],
 )
 def test_the_estimate_is_the_shortest_search_that_reaches_everything(test, seeds):
@@ -169,7 +170,7 @@ def test_a_run_with_an_unconfirmed_failure_has_tried_its_strategy():
 def test_several_systems_share_the_lines():
     assert search([Test(system) for system in ("paxos", "primary_backup", "ping_pong")], 10)[0][1] == (
         "Not reached: in paxos and primary_backup: walks; "
-        "in primary_backup: 5 servers. About 19 more runs per configuration would reach them (--seeds 29)"
+        "in primary_backup: 5 servers. About 13 more runs per configuration would reach them (--seeds 23)"
     )
 
 
@@ -182,4 +183,4 @@ def test_a_failure_or_a_fault_schedule_gets_no_lines():
 def test_seeds_without_a_search_point_to_one(cli):
     output = cli("run primary_backup --faults kill,partition --seed 1 --seeds 2 -j1", expect=0).stdout
     assert "Tried: random faults (" in output
-    assert "A search would reach them in about 29 runs (--until-failure --seeds 29)" in " ".join(output.split())
+    assert "A search would reach them in about 23 runs (--until-failure --seeds 23)" in " ".join(output.split())

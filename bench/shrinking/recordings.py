@@ -10,7 +10,7 @@ from splitbrain.support.units import MILLISECOND, MIN_DURATION_NS
 from ..definition.recorded_walk import recording_of
 from ..definition.test import Test
 from ..pipeline.run import RunResult
-from .translation import steps_of
+from ..walks.translation import steps_of
 
 
 def recordings(result: RunResult) -> list[Test]:
