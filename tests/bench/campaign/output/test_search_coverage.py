@@ -62,10 +62,10 @@ def test_a_short_search_of_a_store():
 @pytest.mark.parametrize("seeds", [1, 3, 13])
 def test_the_suggested_command_continues_the_search_and_reaches_the_rest(tmp_path, seeds):
     advice = search([etcd()], seeds, runs=tmp_path)[0][1]
-    assert advice.endswith(
-        f"About {pluralize(14 - seeds, 'more run')} would reach {'them' if seeds < 13 else 'this'} (--seeds {14 - seeds})"
-    )
-    lines, jobs = search([etcd()], 14 - seeds, runs=tmp_path)
+    remaining = 14 - seeds
+    untested = "them" if remaining > 1 else "this"
+    assert advice.endswith(f"About {pluralize(remaining, 'more run')} would reach {untested} (--seeds {remaining})")
+    lines, jobs = search([etcd()], remaining, runs=tmp_path)
     assert (len(lines), jobs[-1].test.servers) == (1, 5)
 
 
