@@ -29,6 +29,8 @@ class WalkStep(Struct, frozen=True, omit_defaults=True, repr_omit_defaults=True)
     def __post_init__(self) -> None:
         if not isinstance(self.moves, str):
             raise UsageError(f'WalkStep: moves is {self.moves!r:.80}: pass a string such as "isolate leader, serve"')
+        if not isinstance(self.seed, int):
+            raise UsageError(f"WalkStep: seed is {self.seed!r:.80}: pass an integer")
 
     def split(self) -> tuple[tuple[str, str], ...]:
         """Return the verb and the argument of each move."""

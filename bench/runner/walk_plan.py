@@ -17,6 +17,8 @@ class WalkPlan(PlanKind):
     def validate(self, prepared: PreparedRun) -> None:
         if not prepared.kind.is_deterministic:
             raise UsageError("a walk requires simulated mode: use --mode simulated")
+        if any(fault.outage for fault in prepared.plan.faults):
+            raise UsageError("a walk cannot have an outage: remove `outage` from the plan's faults")
 
     def describe(self, plan: Plan, scheduled: str) -> str:
         return f"a walk of {pluralize(_length(plan), 'step')}"

@@ -130,7 +130,8 @@ class Walks(SearchStrategy):
         groups = system.database.groups.values() if system.database else ()
         if groups and not any(group.clients for group in groups):
             return False
-        return (is_traced(test) or _leaves_requests_open(test)) and any(map(has_faults, abilities_of(test).values()))
+        abilities = abilities_of(test, without=["clock.jump"])  # Not every walk has jumps.
+        return (is_traced(test) or _leaves_requests_open(test)) and any(map(has_faults, abilities.values()))
 
     def plan_run(self, test: Test, state: SearchState) -> PlannedRun:
         chosen = sizes.for_walk(test, state.variant, state.fixed)

@@ -61,7 +61,8 @@ class Clients:
         if completion is not None:
             del self.open[update.thread]
             call.is_over = True
-            call.has_succeeded = completion.outcome == "ok" or not completion.error  # A `cas` may fail.
+            is_mismatch = completion.outcome == "fail" and not completion.error  # of a `cas`
+            call.has_succeeded = completion.outcome == "ok" or is_mismatch
         self._on_update(call, update)
 
 

@@ -24,8 +24,8 @@ class Operations:
 
     def __init__(self, calls: Calls, reads: Sequence[Request], random: Random) -> None:
         writes = sorted(plain_writes(calls), key=lambda write: write().f == "append")
-        self._reads = {read.key: read for read in reads} if writes else {}
-        self.keys = [*self._reads]
+        self.reads = {read.key: read for read in reads} if writes else {}
+        self.keys = [*self.reads]
         self._write = writes[-1] if writes else None
         self._appends = self._write is not None and self._write().f == "append"
         self._has_cas = not self._appends and any(probe().f == "cas" for probe in calls.probes)
@@ -40,7 +40,7 @@ class Operations:
             self._unread_keys = {*self._latest}
 
     def read(self, key: Value) -> Request | None:
-        return self._reads.get(key)
+        return self.reads.get(key)
 
     def is_read(self, request: Request) -> bool:
         read = self.read(request.key)

@@ -29,6 +29,7 @@ from ..definition.workload import Calls, Workload
 from ..runner.controllers.stepped import Steps
 from ..runner.fault_phase import contacts_of
 from ..runner.progress import Extent
+from ..runner.recovery.spare_key import compares_replicas, with_spare_key
 from ..runner.requests.read_only import reads_of
 from .abilities import abilities_of
 from .cluster import NO_MOMENT, Cluster, Pace
@@ -56,7 +57,8 @@ class Walker(Driver):
             pace.max_wait = max(pace.max_wait, test.timeout)
         operations = Operations(calls, reads_of(workload, calls), random)
         clients = Clients(lambda call, update: traffic.update(call, update))
-        super().__init__(test, first_unit, pace.max_wait, clients, _closing_requests(calls, operations, contacts))
+        closing = _closing_requests(test, system, calls, operations, contacts)
+        super().__init__(test, first_unit, pace.max_wait, clients, closing)
 
         self.moments = Moments(random)
         cluster = Cluster(self, self.moments, abilities, model, random)
@@ -66,6 +68,7 @@ class Walker(Driver):
         self._outdated = [*cluster.group_of] if test.upgrade else []
         """The servers that still run the old version."""
         self._start_limit = max(model.liveness or 0, RECOVERY_TIMEOUT_NS)
+        self._recovery_limit = max(model.liveness or 0, pace.max_wait)
 
     @property
     def extent(self) -> Extent:
@@ -130,8 +133,10 @@ class Walker(Driver):
         if scope.cluster.degraded:
             if (yield from scope.traffic.serve(scope.pace.patience)):
                 return True
-            yield from self._restart("restart", "degraded")
-        return (yield from scope.traffic.serve(self._max_wait))
+            group = scope.cluster.group = scope.cluster.group_of[min(scope.cluster.degraded)]
+            if MOVES["restart"].is_possible(group, group.tolerated):
+                yield from self._restart("restart", "degraded")
+        return (yield from scope.traffic.serve(self._recovery_limit))
 
     def _audit(self) -> Steps:
         """Read every key in the remaining majority, and again after all servers have returned and restarted."""
@@ -183,19 +188,27 @@ class Walker(Driver):
         return False
 
 
-def _closing_requests(calls: Calls, operations: Operations, contacts: Sequence[str]) -> list[Request]:
+def _closing_requests(
+    test: Test, system: System, calls: Calls, operations: Operations, contacts: Sequence[str]
+) -> list[Request]:
     """Return the final requests, then a write to each key, and a probe of each kind. The servers take turns.
 
     A recording must list them, because their values depend on the earlier requests. If the final requests depend on
     responses, there are none: such a walk has the usual recovery, and is stored as its steps.
     """
+    calls = with_spare_key(calls, test, system)
     if not isinstance(calls.final, tuple):
         return []
     threads = [contacts.index(server) for server in dict.fromkeys(contacts)]
     thread_of = dict(zip(operations.keys, cycle(threads)))  # One client reads a key before it overwrites it.
-    writes = filter(None, map(operations.write, operations.keys))
+    written_keys = [] if compares_replicas(system) else operations.keys  # A write would repair a diverged replica.
+    writes = filter(None, map(operations.write, written_keys))
     requests = (*calls.final, *writes, *(probe() for probe in calls.probes))
-    return [
+    closing = [
         request if request.thread is not None else replace(request, thread=thread_of.get(request.key, thread))
         for request, thread in zip(requests, cycle(threads))
     ]
+    # The liveness check requires that every client is served.
+    idle_threads = sorted({*range(test.clients)}.difference(request.thread for request in closing))
+    probes = cycle(operations.reads.values()) if operations.reads else (probe() for probe in cycle(calls.probes))
+    return closing + [replace(probe, thread=thread) for thread, probe in zip(idle_threads, probes, strict=False)]

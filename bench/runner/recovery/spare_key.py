@@ -24,8 +24,7 @@ WORKLOADS: Final = ("register", "readers", "read_write", "kv", "objects")
 
 def with_spare_key(calls: Calls, test: Test, system: System) -> Calls:
     """Move the writing probes to one more key, which also gets a final read. The final writes test the other keys."""
-    compares_replicas = system.database is not None and defines(system.database, "differences")
-    if not (compares_replicas and test.workload in WORKLOADS):
+    if not (compares_replicas(system) and test.workload in WORKLOADS):
         return calls
     if not (calls.final and isinstance(calls.final, tuple)):
         return calls
@@ -37,3 +36,7 @@ def with_spare_key(calls: Calls, test: Test, system: System) -> Calls:
 
     probes = tuple(partial(moved, probe) for probe in calls.probes)
     return replace(calls, probes=probes, final=(*calls.final, replace(calls.final[0], key=key)))
+
+
+def compares_replicas(system: System) -> bool:
+    return system.database is not None and defines(system.database, "differences")

@@ -40,13 +40,22 @@ def assert_passes_and_repeats(test):
         ("walked_systems:roleless", {"servers": 4}),
         ("walked_systems:impatient", {}),
         ("walked_systems:over_tcp", {}),
-        ("quorum_register:system", {"workload": "read_write"}),
         ("tested_services:correct", {}),
     ],
 )
 def test_correct_python_code_passes_and_each_walk_repeats_exactly(system, options):
     for number in range(4):
         assert_passes_and_repeats(drawn(Test(system, seed=number, **options), number))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("number", range(4))
+def test_a_walk_without_any_leader_repeats_exactly(number):
+    """This store has a bug, so its verdict depends on the walk."""
+    result = run(drawn(Test("quorum_register:system", workload="read_write", seed=number), number))
+    again = run(recordings(result)[-1])
+    assert len(result.timing.walk.step_starts) == 30
+    assert (again.record.event_log, again.history.operations) == (result.record.event_log, result.history.operations)
 
 
 @needs_tracer
