@@ -12,6 +12,7 @@ from splitbrain.errors import UsageError
 class WalkStep(Struct, frozen=True, omit_defaults=True, repr_omit_defaults=True):
     """One step of a walk: a list of moves, such as faults, requests and waits.
 
+    >>> from splitbrain import Outline, Plan, run
     >>> step = WalkStep("heal, isolate leader, requests 2, serve")
     >>> run("raft", plan=Plan([], Outline("10s"), steps=[step, step])).grade
     'valid'
