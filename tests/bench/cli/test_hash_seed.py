@@ -39,7 +39,9 @@ def test_hashes_are_deterministic_and_the_environment_is_preserved(tmp_path: Pat
     assert environment_seen_by_system(tmp_path, PYTHONHASHSEED="7").split() == [number, "7"]
 
 
-def test_ctrl_c_is_deferred_while_python_restarts(tmp_path: Path) -> None:
+def test_ctrl_c_is_deferred_while_python_restarts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delenv("PYTHONHASHSEED", raising=False)  # With it, Python does not restart.
+
     def press() -> None:
         signal.signal(signal.SIGINT, signal.SIG_DFL)
         signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
