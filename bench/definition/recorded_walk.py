@@ -16,7 +16,7 @@ from .test import Requests, Test
 
 
 class WalkRecord(Struct, frozen=True):
-    """What a walk has done. Times are nanoseconds on the runtime's clock, except those of the requests.
+    """A walk's faults and requests. Times are nanoseconds on the runtime's clock, except those of the requests.
 
     Attributes:
         closing: The requests of the recovery. If there are none, it was the usual one, which a recording cannot list.

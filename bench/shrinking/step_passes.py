@@ -39,7 +39,8 @@ def shrink_walk(attempts: ShrinkAttempts, seeds: int) -> None:
             for seed_count in sorted({0, FEW_SEEDS, seeds}):
                 while attempts.try_in_order(_excerpts(attempts.smallest), seed_count):
                     pass
-        for reduction in (_fewer_steps, _fewer_moves, _fewer_steps) if seeds else (_fewer_steps, _fewer_moves):
+        reductions = (_fewer_steps, _fewer_moves, _fewer_steps) if seeds else (_fewer_steps, _fewer_moves)
+        for reduction in reductions:
             with attempts.separate_budget(budget):
                 attempts.run_reduction(partial(reduction, attempts.smallest), seeds)
 

@@ -122,7 +122,7 @@ class Cluster:
         return returned if returned and (not self.absent or self._random.random() < 0.5) else self.group_of
 
     def with_minority(self, servers: Iterable[str]) -> list[str]:
-        """Add servers up to a minority of each group. Those that were absent often stay away, and lag further."""
+        """Add servers up to a minority of each group. Recently absent servers often stay away, and lag further."""
         minority = {*servers}
         for server in sorted(minority):
             members = self.group_of[server].members

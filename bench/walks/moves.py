@@ -48,7 +48,7 @@ WEATHER: Final[Mapping[str, Mapping[str, Mapping[str, Any]]]] = {
 
 @dataclass(frozen=True)
 class Scope:
-    """What a move works with. `weather` has the ids of the active faults of `WEATHER`."""
+    """The state that a walk's moves share. `weather` has the ids of the active faults of `WEATHER`."""
 
     driver: Driver
     cluster: Cluster
@@ -80,7 +80,8 @@ def _partition(shape: str, walk: Scope, target: str, *, rejects: bool = False) -
     """In a large group, further servers leave too: together, or each alone."""
     servers = walk.cluster.with_minority(walk.cluster.servers(target))
     is_separate = len(servers) > 1 and walk.random.random() < 1 / 3
-    for side in [[name] for name in servers] if is_separate else [servers]:
+    sides = [[name] for name in servers] if is_separate else [servers]
+    for side in sides:
         walk.cluster.inject("partition", ",".join(side), side, shape=shape, reject=rejects and walk.model.foreign)
 
 
@@ -133,8 +134,9 @@ def _bridge(walk: Scope, target: str) -> None:
     others = [name for name in walk.cluster.group_of[bridge].members if name != bridge]
     walk.random.shuffle(others)
     left, right = ",".join(others[::2]), ",".join(others[1::2])
-    for link in (f"{left} > {right}", f"{right} > {left}") if right else ():
-        walk.cluster.inject("partition", link)
+    if right:
+        walk.cluster.inject("partition", f"{left} > {right}")
+        walk.cluster.inject("partition", f"{right} > {left}")
 
 
 def _hide(walk: Scope, _: str) -> Steps:

@@ -1,4 +1,4 @@
-"""What the moves of a walk do, as the run's effects and history show it."""
+"""Tests the moves of a walk through the run's effects and history."""
 
 from collections import Counter
 from contextlib import closing, suppress
