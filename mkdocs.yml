@@ -50,6 +50,7 @@ nav:
       - Databases: how-to/databases.md
       - Running clusters: how-to/your-cluster.md
       - Your own faults: how-to/own-faults.md
+      - A store with a coordinator: how-to/coordinated-store.md
       - Workloads and models: how-to/workloads.md
   - Reference:
       - reference/commands.md

@@ -42,10 +42,10 @@ OPTION_KEYWORDS = {name for name, option in OPTIONS.items() if option.help}
 IN_FULL = {
     "Run and check": ("run", "verify", "seeds", "check", "load"),
     "Describe a test": ("Test", "Request", "Fault", "Trigger"),
-    "Declare a system": ("store", "Response", "Tls", "service", "external", "Tolerance"),
+    "Declare a system": ("store", "Response", "Tls", "service", "external", "Tolerance", "Admin"),
     "Write a protocol": (
         *("Message", "Node", "Storage", "ClientNode", "Context"),
-        *("Deployment", "FaultModel", "Bug", "System", "Monitor", "Knob"),
+        *("Deployment", "FaultModel", "Bug", "System", "Monitor", "Knob", "Choice"),
     ),
 }
 """The names that users write most, unless they have their own page. The other public names are only listed.

@@ -9,7 +9,7 @@ from splitbrain.histories.operation import Value
 from splitbrain.support.units import Duration, length_of
 
 from .loss import Loss
-from .selectors import reference_in
+from .selectors import parts_of, reference_in
 lazy from .family import type_of
 
 KnownFamily = Literal[
@@ -222,7 +222,7 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_
     def refers_to(self) -> set[int]:
         """The ids of the faults to which its triggers and selectors refer."""
         triggers = [trigger for trigger in (self.at, self.until) if isinstance(trigger, Trigger)]
-        selectors = (*self.ends, *(trigger.node for trigger in triggers))
+        selectors = parts_of(",".join((*self.ends, *(trigger.node for trigger in triggers))))
         units = (*(trigger.follows for trigger in triggers), *(reference_in(selector).unit for selector in selectors))
         return {unit for unit in units if unit is not None}
 
@@ -278,6 +278,8 @@ class Unit(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     amounts: tuple[int, ...] = ()
     operation: str = ""
     input: Value = None
+    other: str = ""
+    """The second server of an administrative operation."""
     writes: str = ""
     """The sequence of writes in which the fault's trigger fired."""
     place: FaultLocation | None = None

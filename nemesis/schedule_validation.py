@@ -14,7 +14,7 @@ from splitbrain.support.units import MIN_DURATION_NS
 from .cluster.target_selection import SELECTORS
 from .family import FAMILIES, type_of
 from .fault import OUTAGE_EVENTS, Fault, Trigger
-from .selectors import REFERENCE_KINDS, reference_in
+from .selectors import REFERENCE_KINDS, parts_of, reference_in
 
 
 def validate_schedule(
@@ -124,9 +124,10 @@ def _field_errors(fault: Fault) -> Iterator[str]:
 
 
 def _target_errors(fault: Fault, nodes: Collection[str] | None, units: Collection[int]) -> Iterator[str]:
-    if "trigger" in fault.ends and not isinstance(fault.at, Trigger):
+    selectors = [part for end in fault.ends for part in parts_of(end)]  # `ends` are both sides of `A > B`.
+    if "trigger" in selectors and not isinstance(fault.at, Trigger):
         yield "`on` is trigger, but `at` is a time; use a trigger for `at`, or choose a different target"
-    for selector in fault.ends:  # One selector, or both sides of `A > B`.
+    for selector in selectors:
         if selector not in SELECTORS:
             yield from _selector_errors(selector, nodes, units, SELECTORS)
 
@@ -157,7 +158,7 @@ def _selector_errors(
         if reference.kind != "role" and reference.unit not in units:
             yield f"{on!r}: there is no unit {reference.name}"
         return
-    unknown = [name.strip() for name in on.split(",") if nodes is not None and name.strip() not in nodes]
+    unknown = [name for name in parts_of(on) if nodes is not None and name not in nodes]
     if unknown:
         references = ", ".join(f"{kind}:…" for kind in REFERENCE_KINDS)
         yield f"no node {unknown[0]!r}; use {', '.join(selectors)}, {references}, or {', '.join(nodes or ())}"

@@ -19,6 +19,11 @@ class Reference(NamedTuple):
         return int(self.name) if self.kind in FAULT_REFERENCE_KINDS and self.name.isdecimal() else None
 
 
+def parts_of(selector: str) -> list[str]:
+    """Split a list such as `leader, n3`."""
+    return [part.strip() for part in selector.split(",")]
+
+
 def reference_in(selector: str) -> Reference:
     kind, _, name = selector.partition(":")
     return Reference(kind, name) if kind in REFERENCE_KINDS and name else Reference("", "")

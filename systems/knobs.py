@@ -1,4 +1,4 @@
-"""Knobs: integer settings of a system, such as a compaction threshold, that a search varies (as in FoundationDB).
+"""Knobs: settings of a system, such as a compaction threshold, that a search varies (as in FoundationDB).
 
 A test holds a knob's value as text in `Test.options`. A knob that is absent there has its default.
 """
@@ -14,6 +14,8 @@ from splitbrain.errors import UsageError
 RESERVED_NAMES: Final = ("servers", "bug", "values", "consistency", "isolation", "availability")
 """The options that Splitbrain itself interprets."""
 MAX_VALUE: Final = 2**63 - 1
+
+type KnobValue = int | str
 
 
 @dataclass(frozen=True)
@@ -49,8 +51,33 @@ class Knob:
             raise UsageError(f"Knob: default={self.default} has more than 63 bits: use a larger unit")
 
 
-def describe_range(knob: Knob) -> str:
+@dataclass(frozen=True, init=False)
+class Choice:
+    """A knob whose values are texts, with each of which the system must work. The first is the default.
+
+    >>> Choice("on", "off").default
+    'on'
+    """
+
+    values: tuple[str, ...]
+
+    def __init__(self, *values: str) -> None:
+        if len(values) < 2 or not all(isinstance(value, str) for value in values):
+            raise UsageError(f'Choice: the values are {values!r:.80}: pass several texts, as in Choice("on", "off")')
+        object.__setattr__(self, "values", values)
+
+    @property
+    def default(self) -> str:
+        return self.values[0]
+
+
+type Knobs = Mapping[str, Knob | Choice]
+
+
+def describe_range(knob: Knob | Choice) -> str:
     """Describe the values that `-o` accepts. For example: 1 to 100, or 1000, or -1 for off."""
+    if isinstance(knob, Choice):
+        return " | ".join(knob.values)
     choices = [f"{knob.low} to {knob.high}"]
     if not knob.low <= knob.default <= knob.high and knob.default != knob.off:
         choices.append(str(knob.default))
@@ -64,21 +91,15 @@ def parse_integer(text: str) -> int | None:
     return int(text) if re.fullmatch(r"0|-?[1-9][0-9]{0,18}", text) else None
 
 
-def knob_values(knobs: Mapping[str, Knob], options: Iterable[tuple[str, str]]) -> dict[str, int]:
+def knob_values(knobs: Knobs, options: Iterable[tuple[str, str]]) -> dict[str, KnobValue]:
     """Return the value of every knob under a test's options. Raises UsageError for an invalid value."""
-    values = {name: knob.default for name, knob in knobs.items()}
-    for name, text in options:
-        if name in knobs:
-            value = parse_integer(text)
-            if value is None or not _accepts(knobs[name], value):
-                raise UsageError(f"{name} must be an integer from {describe_range(knobs[name])}, not {text!r:.80}")
-            values[name] = value
-    return values
+    given = {name: _parse(name, knobs[name], text) for name, text in options if name in knobs}
+    return {name: knob.default for name, knob in knobs.items()} | given
 
 
 def require_knobs(knobs: object) -> None:
     """Raise UsageError unless the argument maps valid names to knobs."""
-    if not isinstance(knobs, Mapping) or not all(isinstance(knob, Knob) for knob in knobs.values()):
+    if not isinstance(knobs, Mapping) or not all(isinstance(knob, Knob | Choice) for knob in knobs.values()):
         raise UsageError("knobs must map names to knobs, as in {'batch_size': Knob(default=64, low=1, high=64)}")
     for name in knobs:
         if not (isinstance(name, str) and name.isidentifier()):
@@ -96,5 +117,12 @@ def takes_keyword(function: Callable[..., object], name: str, positional_count: 
     return True
 
 
-def _accepts(knob: Knob, value: int) -> bool:
-    return knob.low <= value <= knob.high or value in (knob.default, knob.off)
+def _parse(name: str, knob: Knob | Choice, text: str) -> KnobValue:
+    if isinstance(knob, Choice):
+        if text not in knob.values:
+            raise UsageError(f"{name} must be one of {', '.join(knob.values)}, not {text!r:.80}")
+        return text
+    value = parse_integer(text)
+    if value is None or not (knob.low <= value <= knob.high or value in (knob.default, knob.off)):
+        raise UsageError(f"{name} must be an integer from {describe_range(knob)}, not {text!r:.80}")
+    return value

@@ -80,7 +80,7 @@ def failure_sentences(
         yield finding, f"{finding.title}{location}: {finding.sentence}"
     if liveness is not None and liveness.is_violated:
         problem = "no recovery after the faults" if had_faults else "no service, even without faults"
-        yield liveness, f"{problem}: {liveness.sentence}"
+        yield liveness, f"{liveness.problem or problem}: {liveness.sentence}"
 
 
 def history_reasons(history: History, verdicts: Sequence[Verdict]) -> list[InconclusiveReason]:

@@ -18,9 +18,12 @@ from splitbrain.support.interrupts import INTERRUPTS
 from ..checking.runs.failed_programs import with_failed_programs
 from ..checking.runs.finished_run import FinishedRun, RunnerSummary
 from ..checking.runs.live_check import LiveChecker
+from ..checking.runs.outages import missed_progress, with_suspect
+from ..checking.runs.run_metrics import RunMetrics
 from ..definition.catalogue import TESTS, has_bundled_client
 from ..definition.recorded_walk import WalkRecord
 from ..diagnosis.servers import with_contacts
+from ..runner.fault_phase import contacts_of
 from ..runner.main_loop import EventRecorder, drive, live_checker_for
 from ..runner.operation_times import narrowed
 from ..runner.prepared_run import PreparedRun
@@ -145,12 +148,28 @@ def execute_test(
         finished = FinishedRun(history, summary, reported_faults, recorded, ending.interrupted, ending.is_overloaded)
         if test.workload == TESTS:  # The operations are an application's own test programs.
             finished = with_failed_programs(finished)
+        finished = _with_missed_progress(finished, prepared)
         timing = _timing_of(finished, events.events, chosen_faults, runtime.first_start)
         warnings = (
             *warnings_of(test, system, finished, live_checker, has_monitors),
             *lints(history, trust_outcomes=has_bundled_client(test.system, system), paused=timing.pauses),
         )
     return ExecutedRun(finished, events.events, warnings, live_checker, timing)
+
+
+def _with_missed_progress(finished: FinishedRun, prepared: PreparedRun) -> FinishedRun:
+    """Add the liveness violations that the recovery does not check, unless it has found one."""
+    test, system, summary = prepared.test, prepared.system, finished.summary
+    if summary.healed_at is None:
+        return finished
+    run = RunMetrics(test, system, prepared.workload, prepared.deployment, finished)
+    liveness = summary.liveness
+    if not liveness.is_violated:
+        contacts = contacts_of(test, system) if system.database else ()
+        liveness = missed_progress(run, contacts) or finished.runtime.unfinished_operation or liveness
+    elif absences := [each for each in run.after_heal if (each.started or 0) <= (liveness.since or 0)]:
+        liveness = with_suspect(liveness, run, absences[-1].targets)
+    return replace_data(finished, summary=replace_data(summary, liveness=liveness))
 
 
 def _timing_of(

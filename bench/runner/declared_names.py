@@ -17,6 +17,7 @@ from splitbrain.nemesis.partitions import SHAPES
 from splitbrain.nemesis.selection import PATTERNS
 from splitbrain.systems.database import Adapter
 from splitbrain.systems.groups import adapters_in
+from splitbrain.systems.knobs import Knob
 from splitbrain.systems.system import Deployment, System, deployment_of
 
 from ..definition.test import Test
@@ -33,7 +34,7 @@ def require_known_names(system: System, test: Test, deployment: Deployment) -> N
     model = system.fault_model
     groups = {*deployment.groups.values()}
     if not groups.issuperset(model.groups):  # A group may be empty in a small cluster, or with a low knob.
-        high_knobs = {name: str(knob.high) for name, knob in system.knobs.items()}
+        high_knobs = {name: str(knob.high) for name, knob in system.knobs.items() if isinstance(knob, Knob)}
         groups.update(deployment_of(system, system.servers, test.bug, high_knobs.items()).groups.values())
     _require(f"{system.name}: FaultModel.groups", "group", model.groups, sorted(groups))
     _require(f"{system.name}: FaultModel.swarm", "fault type or pattern", model.swarm, (*FAMILIES, *PATTERNS))

@@ -76,7 +76,7 @@ def record_of(
     warnings = _relevant_warnings((*ignored, *warnings), metrics, has_failed=has_failed)
     warnings = _with_other_reasons(warnings, decision, observed, [*problems, *_checker_errors(reasons)])
     outage = unserved_majority(metrics)  # a connected majority that served no client during a partition
-    if outage is not None and decision.code != "majority-unavailable":
+    if outage is not None and decision.code != "majority-unavailable" and not summary.liveness.is_violated:
         warnings = (*warnings, outage.sentence)
 
     # The message

@@ -19,7 +19,7 @@ from splitbrain.reports.model.assertions import Assertion
 from splitbrain.reports.model.caveat import Caveat
 from splitbrain.reports.model.ignored_error import IgnoredError
 from splitbrain.reports.model.reason_codes import InconclusiveReason
-from splitbrain.reports.model.record import Doubt, Finding
+from splitbrain.reports.model.record import Doubt, Finding, Liveness
 from splitbrain.reports.model.server_record import LogLine, RoleSpan, ServerRecord
 from splitbrain.reports.trace.steps import RecordedSteps
 from splitbrain.reports.traffic.observations import FileCall
@@ -119,6 +119,10 @@ class RuntimeRecord(Struct, frozen=True, kw_only=True):
     """The warning about servers that communicate outside the simulated network, if they do."""
     failed_undo: str = ""
     """The warning about an administrative operation that could not be undone, if there is one."""
+    unfinished_operation: Liveness | None = None
+    """The violation of an administrative operation that has not finished after the faults, if there is one."""
+    backoffs: Sequence[tuple[int, int]] = ()
+    """The periods after partitions in which simulated TCP had not retransmitted yet."""
     failed_after_start: str = ""
     """The description of an `after_start` step that did not succeed after the faults, if there is one."""
     shutdown_crashes: int = 0

@@ -39,6 +39,8 @@ RANDOM_APPENDS: Final = Variant("drawn", appends=True)
 RANDOM_LOW_KNOBS: Final = Variant("drawn", knobs="low")
 WALK: Final = Variant("walk", knobs="mostly low", appends=True)
 """A short walk reaches no high threshold. The walks of Python code draw their own knobs."""
+EVEN_WALK: Final = replace(WALK, servers=4)
+"""External servers get an even size only if their membership can change."""
 BRIEF_LARGE_VALUES: Final = Variant("aimed", knobs="default", large_values=True, is_brief=True)
 
 
@@ -78,7 +80,7 @@ class Rotation:
 
 STORES: Final = Rotation(
     first=(
-        *[WALK] * 7,
+        *(WALK, WALK, EVEN_WALK, WALK, EVEN_WALK, WALK, EVEN_WALK),
         Variant("aimed"),
         Variant("stall"),  # If the servers have one thread, random faults replace it, and count as the run below.
         replace(WALK, appends=False),

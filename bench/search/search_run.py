@@ -21,6 +21,7 @@ from splitbrain.reports.metrics.handlers import HandlerCoverage
 from splitbrain.reports.metrics.search_cost import SearchCost
 from splitbrain.reports.model.failure import CONTROL_PENDING_WARNING, IGNORED_PREFIX, underlying_failure
 from splitbrain.reports.model.pass_rule import permits_pass
+from splitbrain.systems.knobs import KnobValue
 from splitbrain.systems.stores.exchange import abbreviated
 
 from ..checking.decision import Explanation, Observed, decide
@@ -69,7 +70,7 @@ class SearchRun(ABC):
 
     effort = SearchCost("aimed")
     """The caller sets the effort that the search has planned."""
-    knobs: Mapping[str, int] = frozendict()
+    knobs: Mapping[str, KnobValue] = frozendict()
     """The caller sets the knobs that the search has drawn. A strategy may draw others for its result."""
     wall_seconds = inf
     """The caller may limit the wall time of localization."""

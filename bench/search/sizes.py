@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from splitbrain.errors import ContractError, UsageError
 from splitbrain.nemesis import search_tuning
+from splitbrain.systems.database import supports_membership_changes
 from splitbrain.systems.traits import clients_choose_server, serves_during_faults
 
 from ..definition.choices import without_choices
@@ -61,7 +62,8 @@ def for_walk(test: Test, variant: Variant, fixed: Collection[str]) -> dict[str, 
         crowd = _at_least(test, fixed, search_tuning.CROWD_KEYS, search_tuning.CROWD_CLIENTS)
         return sizes | crowd if variant.is_crowded else sizes
     has_clients = "clients" not in fixed or test.clients >= variant.servers
-    can_grow = "servers" not in fixed and has_clients and _can_grow(test, variant.servers)
+    is_usual_size = variant.servers % 2 or (system.database and supports_membership_changes(system.database))
+    can_grow = "servers" not in fixed and has_clients and is_usual_size and _can_grow(test, variant.servers)
     sizes = {"servers": variant.servers} if can_grow else {}
     groups = deploy(system, replace(test, **sizes)).groups
     keys = search_tuning.WALK_KEYS if test.workload != "kv" or len({*groups.values()}) > 1 else 0

@@ -12,7 +12,7 @@ from itertools import pairwise
 from msgspec.structs import replace
 
 from splitbrain.nemesis.fault import Fault, Trigger
-from splitbrain.nemesis.selectors import reference_in
+from splitbrain.nemesis.selectors import parts_of, reference_in
 
 from ..definition.test import Test
 from .failure_hints import FailureHints
@@ -96,4 +96,4 @@ def _independent(hints: FailureHints, fault: Fault) -> Fault:
 
 
 def _names_fault(selector: str) -> bool:
-    return reference_in(selector).unit is not None
+    return any(reference_in(part).unit is not None for part in parts_of(selector))

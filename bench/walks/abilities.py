@@ -15,7 +15,7 @@ from ..runner.prepared_run import deploy
 type Trait = Literal["peers", "failover", "routing", "retries"]
 """There are other servers; a majority of the group takes over; clients choose their server; they repeat requests."""
 
-SEARCH_ONLY_FAMILIES: Final = ("files.errors", "files.full", "clock.jump")
+SEARCH_ONLY_FAMILIES: Final = ("files.errors", "files.full", "clock.jump", "members")
 """The fault types that a walk adds to the default faults, although random faults may lack them."""
 NETWORK_FAMILIES: Final = ("packets.delay", "packets.loss", "links.hold")
 """It also adds these for external programs. A system that survives partitions must survive them."""

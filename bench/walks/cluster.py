@@ -15,6 +15,7 @@ from splitbrain.nemesis.injection.moments import FILE_CALL, Moments
 from splitbrain.nemesis.search_tuning import RECOVERY_TIMEOUT_NS
 from splitbrain.nemesis.walk_steps import pair_name
 from splitbrain.support.units import MILLISECOND
+from splitbrain.systems.database import NONVOTER
 from splitbrain.systems.system import FaultModel
 
 from ..runner.controllers.stepped import UNTIL_UNDONE
@@ -29,6 +30,9 @@ TARGETS: Final = (
 )
 NO_MOMENT: Final = "none"
 MAX_FILE_CALLS: Final = 12
+HALVES: Final = 0.3
+WITH_NONVOTERS: Final = 0.7
+"""The shares of partitions that take half of the voters, and that take the non-voters too."""
 
 
 class Cluster:
@@ -49,11 +53,12 @@ class Cluster:
         """The servers that have had disk errors since they were last killed."""
         self.killed_at: dict[str, int] = {}
         self.recently_absent: Collection[str] = ()
-        self._abilities = abilities
+        self.groups = abilities
         self._driver = driver
         self._moments = moments
         self._model = model
         self._random = random
+        self._roles: dict[str, str] = {}
         self._until_heal: dict[int, Collection[str]] = {}
         """The faults that the next `heal` ends, each with the servers that it takes away."""
 
@@ -70,6 +75,12 @@ class Cluster:
     @property
     def has_faults(self) -> bool:
         return bool(self._until_heal or self.degraded)
+
+    def voters(self, group: Abilities) -> list[str]:
+        """A server that reports no role, because it is down, keeps its last one."""
+        for name in group.members if self._model.foreign else ():
+            self._roles[name] = self._moments.servers[name].believes() or self._roles.get(name, "")
+        return [name for name in group.members if self._roles.get(name) != NONVOTER]
 
     def is_running(self, server: str) -> bool:
         state = self._moments.servers[server]
@@ -101,7 +112,7 @@ class Cluster:
             case "victim" if self.victim:
                 return [self.victim]
             case "leaders":
-                return [*map(self.leader_of, self._abilities.values())]
+                return [*map(self.leader_of, self.groups.values())]
             case "follower":
                 return [self._one_that_stayed(others)]
             case "survivor":
@@ -122,13 +133,20 @@ class Cluster:
         return returned if returned and (not self.absent or self._random.random() < 0.5) else self.group_of
 
     def with_minority(self, servers: Iterable[str]) -> list[str]:
-        """Add servers up to a minority of each group. Recently absent servers often stay away, and lag further."""
-        minority = {*servers}
+        """Add servers up to a minority of each group's voters. Recently absent ones often stay away, and lag further.
+
+        A server may miscount, so it sometimes gets half of an even group, and usually the non-voters.
+        """
+        minority, random = {*servers}, self._random
         for server in sorted(minority):
-            members = self.group_of[server].members
-            if (count := (len(members) - 1) // 2 - 1) > 0:
-                were_absent = [name for name in members if name in self.recently_absent]
-                minority.update(self._random.choices(self._random.choice((were_absent, members)) or members, k=count))
+            group = self.group_of[server]
+            voters = self.voters(group)
+            takes_half = len(voters) % 2 == 0 and random.random() < HALVES
+            if (count := (len(voters) - 1) // 2 + takes_half - 1) > 0:
+                were_absent = [name for name in voters if name in self.recently_absent]
+                minority.update(random.choices(random.choice((were_absent, voters)) or voters, k=count))
+            if len(voters) < len(group.members) and random.random() < WITH_NONVOTERS:
+                minority.update(name for name in group.members if name not in voters)
         return sorted(minority)
 
     def family(self, choices: Iterable[str]) -> str:

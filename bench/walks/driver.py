@@ -6,14 +6,15 @@ actions of one instant have the order of a plain run: ends of faults by id, then
 Methods that wait are coroutines (controllers/stepped.py): read `yield from` as `await`. Times are nanoseconds.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Generator, Sequence
 from dataclasses import dataclass, replace
-from typing import Any
+from typing import Any, Final
 
 import msgspec
 
 from splitbrain.nemesis.fault import Fault, Trigger, Unit
 from splitbrain.nemesis.search_tuning import INSTANT_NS
+from splitbrain.support.units import MILLISECOND
 
 from ..definition.generators import Context, Request, Step, Update, Wait
 from ..definition.recorded_walk import WalkRecord
@@ -23,6 +24,10 @@ from ..runner.controllers.stepped import UNTIL_UNDONE, SteppedController, Steps
 from ..runtimes.actions import Action, Inject, Undo
 
 type Condition = Callable[[], object]
+type Attempt = Generator[Until, None, bool]
+"""A coroutine that returns whether it has succeeded."""
+
+POLL_NS: Final = 50 * MILLISECOND
 
 
 @dataclass(eq=False, slots=True)
@@ -89,6 +94,10 @@ class Driver(SteppedController):
         return self._now
 
     @property
+    def has_active_faults(self) -> bool:
+        return bool(self._ends)
+
+    @property
     def walk_record(self) -> WalkRecord:
         faults, requests = tuple(self._faults.values()), tuple(self.clients.invoked)
         return WalkRecord(faults, requests, self.closing, self._ended_at, tuple(self.step_starts), self.pairs)
@@ -102,6 +111,14 @@ class Driver(SteppedController):
         yield Until(end, until)
         if self._now < end:
             yield Until(self._now + INSTANT_NS)
+
+    def poll(self, condition: Condition, timeout: int) -> Attempt:
+        """Wait for a condition that does not wake the runner, such as a server that becomes ready."""
+        deadline = self._now + timeout
+        yield from self.sleep(INSTANT_NS)
+        while not condition() and self._now < deadline:
+            yield from self.sleep(POLL_NS)
+        return bool(condition())
 
     def start_fault(self, lasts: int = UNTIL_UNDONE, **fields: Any) -> int:
         """Begin a fault with these fields of `Fault`, and return its id. The fault model may weaken it."""

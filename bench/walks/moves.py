@@ -12,6 +12,7 @@ from typing import Any, Final, Literal
 from splitbrain.nemesis.injection.moments import Moments
 from splitbrain.nemesis.search_tuning import INSTANT_NS, instant_delay
 from splitbrain.support.units import MILLISECOND
+from splitbrain.systems.database import Admin
 from splitbrain.systems.system import FaultModel
 
 from ..runner.controllers.stepped import Steps
@@ -27,7 +28,7 @@ HOLDS: Final = ("links.hold", "messages.hold")
 DISK_ERRORS: Final = ("files.errors", "files.full")
 HOT_INTERVAL_NS: Final = 2 * MILLISECOND
 
-WEATHER: Final[Mapping[str, Mapping[str, Mapping[str, Any]]]] = {
+MESSAGE_FAULTS: Final[Mapping[str, Mapping[str, Mapping[str, Any]]]] = {
     "lose": {"messages.loss": {"rate": 0.05}, "packets.loss": {"rate": 0.15}},
     "lose-responses": {
         "messages.loss": {"shape": "replies", "rate": 0.7},
@@ -48,7 +49,7 @@ WEATHER: Final[Mapping[str, Mapping[str, Mapping[str, Any]]]] = {
 
 @dataclass(frozen=True)
 class Scope:
-    """The state that a walk's moves share. `weather` has the ids of the active faults of `WEATHER`."""
+    """The state that a walk's moves share. `message_faults` has the ids of the active `MESSAGE_FAULTS`."""
 
     driver: Driver
     cluster: Cluster
@@ -57,7 +58,9 @@ class Scope:
     pace: Pace
     model: FaultModel
     random: Random
-    weather: dict[str, int] = field(default_factory=dict)
+    operations: Mapping[str, Admin]
+    """The administrative operations of external servers."""
+    message_faults: dict[str, int] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
@@ -128,6 +131,12 @@ def _stop(family: str, walk: Scope, target: str) -> None:
         cluster.inject(family, ",".join(servers), servers)
 
 
+def _remove(walk: Scope, target: str) -> None:
+    """Remove a server from the cluster. At the next `heal`, it joins again without its data."""
+    server = walk.cluster.servers(target)[0]
+    walk.cluster.inject("members", server, [server])
+
+
 def _bridge(walk: Scope, target: str) -> None:
     """Two majorities share the target."""
     bridge = walk.moments.actor = walk.cluster.servers(target)[0]
@@ -190,12 +199,32 @@ def _race(walk: Scope, _: str) -> Steps:
     yield from walk.driver.sleep(walk.pace.election)
 
 
-def _administer(walk: Scope, target: str) -> None:
-    """The operations of Python nodes choose their own servers. A write is in flight meanwhile."""
-    operation = walk.random.choice(sorted(walk.model.admin) or [""])
-    server = walk.traffic.contact_for(walk.cluster.servers(target)[0]) or "all"
-    walk.cluster.inject("admin", server, type=operation, lasts=walk.pace.failover)
-    walk.traffic.write(walk.traffic.home)
+def _administer(walk: Scope, target: str) -> Steps:
+    """The operations of Python nodes choose their own servers. A write is in flight meanwhile, and sets the key."""
+    cluster, traffic = walk.cluster, walk.traffic
+    name = walk.random.choice(sorted(walk.model.admin) or [""])
+    traffic.write(traffic.home)
+    yield from walk.driver.sleep(INSTANT_NS)
+    server = cluster.servers(target)[0]
+    operation = walk.operations.get(name)
+    group = cluster.groups.get(operation.group) if operation else None
+    if group is None:
+        server = traffic.contact_for(server) or "all"
+    elif server not in group.members:
+        server = cluster.leader_of(group)
+    # An external server's call keeps its fault active until the response.
+    lasts = walk.pace.failover if operation is None or operation.undo else INSTANT_NS
+    cluster.inject("admin", server, type=name, lasts=lasts)
+
+
+def _follow(walk: Scope, most: str) -> Steps:
+    """Keep writing while an administrative operation is in progress, so that a moment can come in a later phase."""
+    yield from walk.driver.sleep(INSTANT_NS)
+    for number in range(up_to(int(most), walk.random)):
+        if walk.moments.reached or not walk.moments.is_administering():
+            return
+        walk.traffic.write(walk.traffic.home, follows=True)
+        yield from walk.traffic.wait(min(walk.pace.latency << number, walk.pace.brief))
 
 
 def _lose_response(walk: Scope, _: str) -> Steps:
@@ -211,12 +240,12 @@ def _lose_response(walk: Scope, _: str) -> Steps:
         walk.cluster.inject("partition", client, shape="isolate-fully", reject=walk.model.foreign, lasts=lasts)
 
 
-def _weather(name: str, walk: Scope, _: str) -> None:
-    if name not in walk.weather:
-        family = walk.cluster.family(WEATHER[name])
-        fields = dict(WEATHER[name][family])
+def _message_fault(name: str, walk: Scope, _: str) -> None:
+    if name not in walk.message_faults:
+        family = walk.cluster.family(MESSAGE_FAULTS[name])
+        fields = dict(MESSAGE_FAULTS[name][family])
         times = {key: int(fields[key] * walk.pace.failover) for key in ("delay", "jitter") if key in fields}
-        walk.weather[name] = walk.driver.start_fault(family=family, **fields | times)
+        walk.message_faults[name] = walk.driver.start_fault(family=family, **fields | times)
 
 
 # Requests
@@ -242,7 +271,8 @@ def _requests(walk: Scope, most: str) -> Steps:
 def _serve(walk: Scope, _: str) -> Steps:
     """Without a majority or a failover, an absent server may be needed. Waiting for long would teach nothing."""
     cluster = walk.cluster
-    has_majority = 2 * len({*cluster.absent}.intersection(cluster.group.members)) < len(cluster.group.members)
+    voters = cluster.voters(cluster.group)
+    has_majority = 2 * len({*cluster.absent}.intersection(voters)) < len(voters)
     may_serve = not cluster.absent or (has_majority and walk.model.failover != 0)
     yield from walk.traffic.serve(walk.pace.patience if may_serve else walk.pace.election)
 
@@ -308,6 +338,7 @@ FAULT_MOVES: Final = {
     "bridge": Move(_bridge, "target", _PARTITION, frozenset({"failover"})),
     "pause": Move(partial(_stop, "pause"), "target", ("pause",)),
     "kill": Move(partial(_stop, "kill"), "target", ("kill",)),
+    "remove": Move(_remove, "target", ("members",)),
     "restart": Move(partial(_restart, ["kill"]), "target", ("kill",)),
     "power": Move(partial(_restart, POWER_FAULTS), "target", POWER_FAULTS),
     "stall": Move(_stall, "target", ("power",)),
@@ -323,12 +354,16 @@ MOVES: Final = {
     "trap": Move(_trap, "", _PARTITION, _ROUTING),
     "race": Move(_race, "", ("pause",), _PEERS),
     "lose-response": Move(_lose_response, "", _PARTITION, _RETRIES),
-    **{name: Move(partial(_weather, name), "", tuple(families), _PEERS) for name, families in WEATHER.items()},
+    **{
+        name: Move(partial(_message_fault, name), "", tuple(families), _PEERS)
+        for name, families in MESSAGE_FAULTS.items()
+    },
     "write": Move(_write, "target"),
     "read": Move(_read, "target"),
     "requests": Move(_requests, "count"),
     "serve": Move(_serve),
     "burst": Move(_burst, "count"),
+    "follow": Move(_follow, "count"),
     "hammer": Move(_hammer, "count"),
     "watch": Move(_watch, "moment"),
     "count": Move(_count, "count"),

@@ -56,9 +56,11 @@ def _style(theme: Theme, group: Abilities, random: Random) -> Iterator[str]:
         weights = [weight * random.uniform(MIN_WEIGHT_FACTOR, 1) for weight in allowed.values()]
         return random.choices([*allowed], weights, k=STEPS_PER_STYLE)
 
-    weather = [verb for verb, share in theme.weather.items() if _allows(group, verb) and random.random() < share]
+    message_faults = [
+        verb for verb, share in theme.message_faults.items() if _allows(group, verb) and random.random() < share
+    ]
     for leave, crash, *chosen in zip(*map(draws, (theme.leave, theme.crash, *theme.slots)), strict=True):
-        moves = ", ".join((*weather, *chosen)).format(leave=leave or "-", crash=crash or "-")
+        moves = ", ".join((*message_faults, *chosen)).format(leave=leave or "-", crash=crash or "-")
         yield ", ".join(move for move in moves.split(", ") if move and not move.startswith("-"))
 
 

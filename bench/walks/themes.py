@@ -22,7 +22,7 @@ class Theme:
         share: Its relative number of steps if clients choose their server, and if each belongs to one. Only the
             latter can be aimed at a server, which makes shorter scenarios pay.
         needs: Moves without which it is pointless.
-        weather: The probability that all its steps have each of these moves.
+        message_faults: The probability that all its steps have each of these moves.
     """
 
     share: tuple[float, float]
@@ -30,7 +30,7 @@ class Theme:
     slots: tuple[Slot, ...]
     leave: Slot = field(default_factory=lambda: {"isolate": 1})
     crash: Slot = field(default_factory=lambda: {"restart": 2, "power": 1})
-    weather: Slot = field(default_factory=dict)
+    message_faults: Slot = field(default_factory=dict)
 
 
 ELECTS: Final = "bridge any"
@@ -59,7 +59,7 @@ COMPOUND: Final = Theme(
          "fail-disk writer": 0.5},
         {"serve, burst 10": 3, "serve, burst 10, rest, burst 1": 1},
     ),
-    weather={"reorder": 0.2},
+    message_faults={"reorder": 0.2},
 )  # fmt: skip
 """Several kinds of faults meet each other, and the servers in the middle of their work."""
 
@@ -110,19 +110,42 @@ CUT_LINKS: Final = Theme(
 """A leader loses touch with only some servers, so that another may take over while its lease still holds."""
 
 ADMINISTRATION: Final = Theme(
-    share=(1, 2.5),
+    share=(1, 3),
     needs="administer any",
     leave=COMPOUND.leave,
     slots=(
         {"heal, serve": 3, "heal, {leave} follower, serve, burst 5": 1},
-        {"administer leader": 4, "administer any": 1},
-        {"": 3, "count 10, rest": 2},
-        {"{leave} leader": 5, "{leave} actor": 1, "{leave} peer": 1, "{crash} actor": 1, "": 1},
-        {"": 1, "requests 2, linger, heal": 1},
+        {
+            "administer leader, {leave} leader": 2,
+            "{leave} leader, administer victim": 2,
+            "administer leader, count 10, wait, {leave} leader": 1,
+            "administer leader, count 60, follow 12, {leave} actor": 1,
+            "administer leader, count 60, follow 12, {crash} actor": 1,
+            "administer leader, {crash} writer, follow 12": 1,
+            "administer any, follow 12, {leave} any": 1,
+        },
+        {"": 2, "requests 2, linger, heal": 1},
         {"serve, burst 3": 1},
     ),
 )
-"""Faults interrupt administrative operations, and often end before the failover has finished."""
+"""Faults precede or interrupt administrative operations, and often end before the failover has finished."""
+
+MEMBERSHIP: Final = Theme(
+    share=(0, 3),
+    needs="remove any",
+    leave={"isolate": 2, "reject": 2, "deafen": 1, "mute": 1},
+    slots=(
+        {
+            "heal, serve, remove follower, serve, burst 10": 2,
+            "heal, serve, remove leader, serve": 1,
+            "heal, serve, {leave} leader, remove survivor, requests 3": 2,
+        },
+        {"": 2, "{leave} leader, requests 3, serve": 1},
+        {"heal, rest": 1, "heal, count 30, rest, {leave} leader": 1, "heal, count 30, rest, {crash} actor": 1},
+        {"serve, burst 3": 1},
+    ),
+)
+"""Servers leave the cluster and join again, which changes its majorities, while leaders come and go."""
 
 FAILOVERS: Final = Theme(
     share=(7, 2),
@@ -182,7 +205,7 @@ RECOVERIES: Final = Theme(
 )
 """Servers lag, catch up and restart, mostly just after rare code such as a compaction."""
 
-RETRIES: Final = replace(RECOVERIES, share=(3, 0.5), needs="hide, lose-responses", weather={"lose-responses": 1})
+RETRIES: Final = replace(RECOVERIES, share=(3, 0.5), needs="hide, lose-responses", message_faults={"lose-responses": 1})
 """Most responses are lost, so clients repeat requests that were executed before a recovery."""
 
 LOST_QUORUMS: Final = Theme(
@@ -213,7 +236,7 @@ COMPETING_LEADERS: Final = Theme(
         {"": 1, "watch reply, wait, restart actor": 3, "watch reply, wait, restart actor, requests 2, rest": 6},
         SHORT_ENDINGS,
     ),
-    weather={"reorder": 0.5},
+    message_faults={"reorder": 0.5},
 )
 """Two majorities overlap in one server, which must remember its promises."""
 
@@ -238,19 +261,20 @@ STALE_MESSAGES: Final = Theme(
         {"requests 3": 1},
         SHORT_ENDINGS,
     ),
-    weather={"redeliver": 0.8, "redeliver-often": 0.3, "duplicate": 0.5},
+    message_faults={"redeliver": 0.8, "redeliver-often": 0.3, "duplicate": 0.5},
 )
 """A minority keeps receiving requests, and repeated messages may convince it that it is a majority."""
 
-LOSSY: Final = replace(COMPOUND, share=(3, 0.3), weather={"lose": 0.3, "delay": 0.3, "duplicate-requests": 0.5})
+LOSSY: Final = replace(COMPOUND, share=(3, 0.3), message_faults={"lose": 0.3, "delay": 0.3, "duplicate-requests": 0.5})
 """Compound faults on a bad network."""
 
 HOT_KEY: Final = Theme(
-    share=(1, 0.3), needs="reorder", slots=({"heal, hammer 15": 1},), weather={"reorder": 1, "lose": 1}
+    share=(1, 0.3), needs="reorder", slots=({"heal, hammer 15": 1},), message_faults={"reorder": 1, "lose": 1}
 )
 """Reads overtake a write, which exposes a quorum read that does not write its value back."""
 
 THEMES: Final = (
     *(COMPOUND, CATCH_UPS, DAMAGED_FILES, CUT_LINKS, ADMINISTRATION, FAILOVERS, DIVERGED_LOGS, TRAPPED_CLIENTS),
     *(RECOVERIES, RETRIES, LOST_QUORUMS, COMPETING_LEADERS, FORGOTTEN_ELECTIONS, STALE_MESSAGES, LOSSY, HOT_KEY),
+    MEMBERSHIP,
 )

@@ -5,7 +5,7 @@ only the network steers them. Methods that wait are coroutines: read `yield from
 """
 
 from collections import defaultdict
-from collections.abc import Generator, Sequence
+from collections.abc import Sequence
 from random import Random
 from typing import Final
 
@@ -17,14 +17,10 @@ from splitbrain.systems.system import System
 
 from ..definition.generators import Context, Request, Update
 from ..definition.workload import Calls
-from ..runner.controllers.interface import Until
 from ..runner.controllers.stepped import Steps
 from .cluster import Cluster, Pace
-from .driver import Call, Condition, Driver
+from .driver import Attempt, Call, Condition, Driver
 from .operations import Operations
-
-type Attempt = Generator[Until, None, bool]
-"""A coroutine that returns whether it has succeeded."""
 
 NEW_CLIENTS: Final = 0.25
 """The share of requests to Python nodes from a new client. It does not know the leader, so it may reach an old one."""
@@ -57,6 +53,8 @@ class Traffic:
         """The key in use."""
         self.homes: dict[Value, str] = {}
         """For each key, the server that acknowledged its last write."""
+        self.written_without: defaultdict[Value, set[str]] = defaultdict(set)
+        """For each key, the servers that were absent during a successful write."""
         self._served_at = -1  # when the latest acknowledged write was sent
         self._successes = 0
         self._has_moved = False
@@ -86,10 +84,15 @@ class Traffic:
         """The server that probably serves the key in use, even if it has just been cut off."""
         return self.homes.get(self.key) or self._cluster.leader_of(self._cluster.group)
 
-    def begin_step(self) -> None:
-        """Use a key of the step's group. If writes form chains, one key shows the most damage."""
+    def begin_step(self, away: Sequence[str] = ()) -> None:
+        """Use a key of the step's group. If writes form chains, one key shows the most damage.
+
+        Prefer a key that was written without the servers that will be `away`, because only that must be served.
+        """
         members = self._cluster.group.members
         keys = [key for key in self.keys if self.homes.get(key, members[0]) in members] or self.keys
+        if away:
+            keys = [key for key in keys if self.written_without[key].issuperset(away)] or keys
         is_alone = len(members) == len(self._cluster.group_of)
         self.key = keys[0] if is_alone and self._operations.has_chains else self._random.choice(keys)
         self._operations.begin_step()
@@ -167,6 +170,14 @@ class Traffic:
             if not (yield from self.finish(calls)) or self._moments.reached:
                 return
 
+    def try_everywhere(self, timeout: int) -> Steps:
+        """Write at each server that is not absent, or with each client if it chooses one, and await the outcomes."""
+        absent = self._cluster.absent
+        servers = self._contacts if self.has_routing else dict.fromkeys(self._contacts)
+        yield from self.wait(2 * self._pace.failover, lambda: not self._driver.clients.open)
+        writes = [self.write(server, follows=True, timeout=timeout) for server in servers if server not in absent]
+        yield from self.wait(timeout + MILLISECOND, lambda: all(call.is_over for call in filter(None, writes)))
+
     def read_all_keys(self) -> Steps:
         for key, home in [*self.homes.items()]:
             yield from self.finish([self._send(self._operations.read(key), home, follows=True)])
@@ -193,6 +204,8 @@ class Traffic:
         self._acknowledged_key = key
         server = self._moments.responders.get(f"c{update.thread}") or self.home
         is_first = self._served_at < self._cluster.disturbed_at <= call.sent
+        if call.sent >= self._cluster.disturbed_at and self._cluster.absent:
+            self.written_without[key].update(self._cluster.absent)
         self._has_moved |= server != self.homes.get(key, server) or (is_first and bool(self._cluster.absent))
         self.homes[key] = self._moments.leader = server
         self._served_at = max(self._served_at, call.sent)

@@ -4,8 +4,7 @@ A step is a list of *moves* (moves.py). For example, `heal, isolate actor, reque
 servers back, cuts off the one at which the last step ended, sends up to two requests, and runs until another server is
 elected. That server is the next step's *actor*.
 
-A walk ends with an *audit*, which looks for damage that no request has met. If clients are not served without faults,
-the walk stops, and leaves the verdict to the liveness check.
+A walk ends with an *audit* (audit.py), or earlier if clients are not served without faults (healing.py).
 
 Methods that wait are coroutines: read `yield from` as `await`.
 """
@@ -17,11 +16,11 @@ from random import Random
 from typing import Final
 
 from splitbrain.nemesis.injection.moments import Moments
-from splitbrain.nemesis.search_tuning import DOWNTIME_NS, INSTANT_NS, RECOVERY_TIMEOUT_NS
+from splitbrain.nemesis.search_tuning import DOWNTIME_NS, INSTANT_NS
 from splitbrain.nemesis.walk_steps import WalkStep
-from splitbrain.support.units import MILLISECOND
+from splitbrain.systems.admin import operations_of
 from splitbrain.systems.system import System
-from splitbrain.systems.traits import clients_choose_server
+from splitbrain.systems.traits import clients_choose_server, promises_progress
 
 from ..definition.generators import Request
 from ..definition.test import Test
@@ -32,13 +31,14 @@ from ..runner.progress import Extent
 from ..runner.recovery.spare_key import compares_replicas, with_spare_key
 from ..runner.requests.read_only import reads_of
 from .abilities import abilities_of
+from .audit import audit
 from .cluster import NO_MOMENT, Cluster, Pace
-from .driver import Clients, Driver
-from .moves import MOVES, WEATHER, Scope
+from .driver import Attempt, Clients, Driver
+from .healing import Healing
+from .moves import MOVES, Scope
 from .operations import Operations
-from .traffic import Attempt, Traffic
+from .traffic import Traffic
 
-POLL_NS: Final = 50 * MILLISECOND
 UNSYNCED_STARTS: Final = 0.1
 """The share of steps that do not let the actor's last handler sync its writes and send its messages."""
 
@@ -63,12 +63,13 @@ class Walker(Driver):
         self.moments = Moments(random)
         cluster = Cluster(self, self.moments, abilities, model, random)
         traffic = Traffic(self, cluster, self.moments, pace, operations, calls, system, contacts, random)
-        self._scope = Scope(self, cluster, traffic, self.moments, pace, model, random)
+        admin = operations_of(system.database) if system.database else {}
+        self._scope = Scope(self, cluster, traffic, self.moments, pace, model, random, admin)
         self._walk = steps
+        checks_progress = promises_progress(system) and not test.beyond_tolerance
+        self._healing = Healing(self._scope, test.timeout, checks_progress=checks_progress)
         self._outdated = [*cluster.group_of] if test.upgrade else []
         """The servers that still run the old version."""
-        self._start_limit = max(model.liveness or 0, RECOVERY_TIMEOUT_NS)
-        self._recovery_limit = max(model.liveness or 0, pace.max_wait)
 
     @property
     def extent(self) -> Extent:
@@ -77,13 +78,13 @@ class Walker(Driver):
     def _run_steps(self) -> Steps:
         self._scope.random.seed(0)
         yield from self.sleep(INSTANT_NS)
-        if not (yield from self._scope.traffic.serve(self._start_limit)):
+        if not (yield from self._scope.traffic.serve(self._healing.start_limit)):
             return
         self._scope.pace.elections.clear()  # The first election may be unlike the others.
         for number, step in enumerate(self._walk):
             if not ((yield from self._upgrade(number / len(self._walk))) and (yield from self._perform(step))):
                 return
-        yield from self._audit()
+        yield from self._finish()
 
     def _perform(self, step: WalkStep) -> Attempt:
         """Return False if clients are not served, even without faults."""
@@ -100,7 +101,7 @@ class Walker(Driver):
         scope.traffic.begin_step()
 
         moves = step.split()
-        self._end_weather(but={verb for verb, _ in moves})
+        self._healing.end_message_faults(but={verb for verb, _ in moves})
         for verb, argument in moves:
             move = MOVES[verb]
             cluster.move = verb
@@ -110,7 +111,7 @@ class Walker(Driver):
             if has_target and move.is_possible(group, group.tolerated):
                 yield from move.run(scope, argument) or ()
             if verb == "serve" and not (scope.traffic.is_served or moments.reached):
-                return (yield from self._restore_service())
+                return (yield from self._healing.restore_service())
         yield from self.sleep(INSTANT_NS)
         return True
 
@@ -124,68 +125,28 @@ class Walker(Driver):
                 yield from self.sleep(sync_left + INSTANT_NS)
         moments.watch("", (), self.now)
 
-    def _restore_service(self) -> Attempt:
-        """End all faults. A server may refuse requests after disk errors, so restart it if that is not enough."""
+    def _finish(self) -> Steps:
+        """Read every key in the remaining majority, before the other servers return."""
         scope = self._scope
         self.moments.watch("", (), self.now)
-        self._end_weather()
-        scope.cluster.heal()
-        if scope.cluster.degraded:
-            if (yield from scope.traffic.serve(scope.pace.patience)):
-                return True
-            group = scope.cluster.group = scope.cluster.group_of[min(scope.cluster.degraded)]
-            if MOVES["restart"].is_possible(group, group.tolerated):
-                yield from self._restart("restart", "degraded")
-        return (yield from scope.traffic.serve(self._recovery_limit))
-
-    def _audit(self) -> Steps:
-        """Read every key in the remaining majority, and again after all servers have returned and restarted."""
-        scope = self._scope
-        self.moments.watch("", (), self.now)
-        self._end_weather()
+        self._healing.end_message_faults()
         if (yield from scope.traffic.serve(scope.pace.patience)):
             yield from scope.traffic.read_all_keys()
-        if not ((yield from self._restore_service()) and (yield from self._upgrade(1))):
-            return
-        yield from self.sleep(scope.pace.brief)
-        for group in self._abilities.values():
-            scope.cluster.group = group
-            restarts = [verb for verb in ("power", "restart") if MOVES[verb].is_possible(group, group.selected)]
-            if restarts:
-                yield from self._restart(restarts[0], "all")
-        yield from self._restore_service()
-
-    def _restart(self, verb: str, target: str) -> Steps:
-        self._scope.cluster.move, self._scope.cluster.moment = verb, NO_MOMENT
-        yield from MOVES[verb].run(self._scope, target) or ()
-
-    def _end_weather(self, but: set[str] | None = None) -> None:
-        weather = self._scope.weather
-        for name in WEATHER:
-            if name in weather and name not in (but or ()):
-                self.end_fault(weather.pop(name))
+        if (yield from self._healing.restore_service()) and (yield from self._upgrade(1)):
+            yield from audit(scope, self._healing)
 
     def _upgrade(self, progress: float) -> Attempt:
         """Upgrade the servers that are due. Each mix of versions gets an equal share of the walk, from one new on."""
         cluster = self._scope.cluster
         server_count = len(cluster.group_of)
         while self._outdated and server_count - len(self._outdated) <= progress * server_count:
-            if not ((yield from self._restore_service()) and (yield from self._await_restarts())):
+            if not ((yield from self._healing.restore_service()) and (yield from self._healing.await_restarts())):
                 return False
             self.start_fault(DOWNTIME_NS, family="upgrade", on=self._outdated.pop(0))
             cluster.disturbed_at = self.now
             yield from self.sleep(DOWNTIME_NS)
-            yield from self._await_restarts()
+            yield from self._healing.await_restarts()
         return True
-
-    def _await_restarts(self) -> Attempt:
-        """Poll, because a server that becomes ready does not wake the runner."""
-        cluster, deadline = self._scope.cluster, self.now + self._start_limit
-        while self.now < deadline:
-            yield from self.sleep(POLL_NS)
-            if all(map(cluster.is_serving, cluster.group_of)):
-                return True
-        return False
 
 
 def _closing_requests(

@@ -183,11 +183,13 @@ class Admin(Protocol):
 class ServerAdmin(Protocol):
     """Calls the administrative operations of external servers."""
 
-    @property
-    def default_targets(self) -> Collection[str]:
-        """The servers among which selectors such as `one` choose."""
+    def targets(self, operation: str) -> Collection[str]:
+        """Return the servers among which selectors such as `one` choose."""
 
-    def begin(self, operation: str, name: str, effect: Effect) -> None:
+    def partners(self, operation: str, name: str) -> Collection[str] | None:
+        """Return the candidates for the operation's second server, or None if it takes none."""
+
+    def begin(self, operation: str, name: str, other: str, effect: Effect) -> None:
         """Call an operation on a server in the background, and add its outcome to the effect."""
 
     def is_pending(self, unit: int) -> bool: ...

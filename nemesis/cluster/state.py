@@ -1,10 +1,12 @@
 """A snapshot of the cluster, from which a fault's targets are selected."""
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from random import Random
 
 from splitbrain.histories.operation import Value
+
+from .primitives import ServerAdmin
 
 PRIMARY_ROLES = frozenset({"primary", "leader"})
 """The roles that the selector `primaries` looks for."""
@@ -29,7 +31,7 @@ class ClusterState:
         affected: By fault type, the servers that now have this fault or one that excludes it.
         administer: Generates an administrative operation's input, or returns None if there is nothing to do. It is None
             if the admin client is busy or does not exist.
-        admin_targets: The external servers among which an administrative operation's selector chooses.
+        server_admin: Knows which external servers take each administrative operation.
         starting: The servers in `up` that do not serve yet.
         shutting_down: The servers that a deploy has stopped, but that can still be killed or lose power.
         degraded: The servers with tolerated disk errors. They count as down until they restart on a healthy disk.
@@ -48,7 +50,7 @@ class ClusterState:
     hit: Mapping[int, tuple[str, ...]] = field(default_factory=dict)
     affected: Mapping[str, frozenset[str]] = field(default_factory=dict)
     administer: Callable[[str, Random], Value] | None = None
-    admin_targets: Collection[str] = ()
+    server_admin: ServerAdmin | None = None
     starting: frozenset[str] = frozenset()
     shutting_down: frozenset[str] = frozenset()
     degraded: frozenset[str] = frozenset()

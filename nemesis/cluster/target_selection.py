@@ -11,13 +11,15 @@ Selectors choose among candidates, and generally fall back to `one` if no server
     trigger      the node at which the trigger fired
     unit:N       the targets of fault N
     others:N     the servers that fault N did not target
+
+A list such as `leader,role:nonvoter,n3` selects the union of its parts. A part that matches nothing adds nothing.
 """
 
 from collections.abc import Sequence
 from random import Random
 from typing import Final
 
-from ..selectors import reference_in
+from ..selectors import parts_of, reference_in
 from .state import PRIMARY_ROLES, ClusterState
 
 SUCCESSION_SELECTORS: Final = ("leader", "ex-leader", "followers", "follower")
@@ -26,6 +28,9 @@ SELECTORS: Final = ("one", "minority", "majority", "primaries", "all", "group", 
 
 def select(on: str, candidates: Sequence[str], cluster: ClusterState, random: Random) -> list[str]:
     """Return the nodes that a selector chooses. Their order is random, unless the selector lists them by name."""
+    if "," in on:
+        matched = (part for part in parts_of(on) if _qualified(part, candidates, cluster) != [])
+        return [*dict.fromkeys(name for part in matched for name in select(part, candidates, cluster, random))]
     half = len(candidates) // 2
     counts = {"one": 1, "minority": max(1, (len(candidates) - 1) // 2), "majority": half + 1, "all": len(candidates)}
     if on in counts:
@@ -42,8 +47,8 @@ def select(on: str, candidates: Sequence[str], cluster: ClusterState, random: Ra
     elif on == "group":
         group = random.choice(sorted({cluster.groups[name] for name in candidates if name in cluster.groups}) or [""])
         matches = [name for name in candidates if cluster.groups.get(name) == group]
-    else:  # A list of names, such as `s1,s2`.
-        return [name.strip() for name in on.split(",")]
+    else:
+        return [on.strip()]
     return random.sample(matches, len(matches)) or select("one", candidates, cluster, random)
 
 
@@ -56,6 +61,8 @@ def select_eligible(on: str, eligible: Sequence[str], cluster: ClusterState, ran
 
 def is_fallback(on: str, targets: Sequence[str], cluster: ClusterState) -> bool:
     """Return whether a selector chose these targets at random, because no server was known to qualify."""
+    if "," in on:
+        return False
     qualified = _qualified(on, targets, cluster)
     if qualified is None or not targets or len(cluster.groups) == 1:
         return False

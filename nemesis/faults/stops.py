@@ -9,7 +9,9 @@ from typing import Final, NamedTuple
 
 from msgspec import structs
 
-from splitbrain.systems.system import FaultModel, Tolerance
+from splitbrain.systems.database import NONVOTER
+from splitbrain.systems.system import FaultModel, Tolerance, minority
+from splitbrain.systems.traits import serves_during_faults
 
 from ..cluster.primitives import Primitive
 from ..cluster.state import PRIMARY_ROLES, ClusterState
@@ -146,12 +148,16 @@ class Stop(FaultType):
         cluster, model = targeting.cluster, targeting.model
         present = sorted(cluster.up - cluster.starting - cluster.paused - cluster.lost)
         missing = Counter(group for name, group in cluster.groups.items() if name not in present)
+        voters = Counter(group for name, group in cluster.groups.items() if cluster.roles.get(name) != NONVOTER)
+        present = [name for name in present if cluster.roles.get(name) != NONVOTER]
         selected = select(fault.on, present, cluster, targeting.random)
         nodes = []
         for name in sorted(selected, key=lambda name: cluster.roles.get(name) not in PRIMARY_ROLES):
             group = cluster.groups.get(name, "")
-            is_below_limit = missing[group] < max_unavailable(model.tolerance(group))
-            if is_below_limit and not self.rejection(name, cluster, model):
+            limit = max_unavailable(model.tolerance(group))
+            if model.foreign:  # The user has asked for this check, which is no default for external programs.
+                limit = tolerated_absences(model, group, voters[group])
+            if missing[group] < limit and not self.rejection(name, cluster, model):
                 missing[group] += 1
                 nodes.append(name)
                 cluster = self.state_after(name, cluster)
@@ -298,6 +304,15 @@ TYPES: Final = (Kill(), Pause(), Crash())
 def max_unavailable(tolerance: Tolerance) -> int:
     """Return how many of a group's servers may be unavailable while the system still guarantees to serve."""
     return max(server_count(tolerance.away), Crash().limit(tolerance))
+
+
+def tolerated_absences(model: FaultModel, group: str, voters: int) -> int:
+    """Like `max_unavailable`, but without a declaration, a group that may fail over serves without a minority."""
+    tolerance = model.tolerance(group)
+    if (declared := max_unavailable(tolerance)) or model.failover == 0 or not serves_during_faults(model):
+        return declared
+    stoppable = max(server_count(tolerance.kill), server_count(tolerance.pause))
+    return min(minority(voters), stoppable or voters)
 
 
 def add_losses(effect: Effect, losses: Sequence[Loss]) -> None:

@@ -72,7 +72,7 @@ class ClusterObserver:
                 if unit.fault.family in FILE_ERRORS:
                     for family in FILE_ERRORS:
                         nodes_by_family[family] |= {*unit.nodes}
-        server_admin, shutdowns = self._primitives.server_admin, self._primitives.shutdowns
+        shutdowns = self._primitives.shutdowns
         return ClusterState(
             groups=self._groups,
             clients=self._clients,
@@ -92,7 +92,7 @@ class ClusterObserver:
             hit=self._targets,
             sent=self._primitives.sent,
             administer=bind_admin_inputs(self._model, self._primitives.admin, live),
-            admin_targets=server_admin.default_targets if server_admin else (),
+            server_admin=self._primitives.server_admin,
         )
 
     def are_all_serving(self) -> bool:

@@ -49,6 +49,8 @@ class Moments(PointSelector):
         self.on_watch: Callable[[], None] = lambda: None
         self.sync_end: Callable[[str], int] = lambda _: 0
         """When a server's pending syncs end. Its messages wait for them."""
+        self.is_administering: Callable[[], bool] = bool
+        """Whether an administrative operation of external servers is still in progress."""
         self.awaited = ""
         self.among: Collection[str] = ()
         self.reached = ""

@@ -132,7 +132,7 @@ def _availability_check(context: DemandContext) -> list[Fault]:
         return []
     # `away` is the number of servers that may be down while the others serve. The injector caps "all" accordingly,
     # leaders first.
-    may_pause = any(tolerance.away and limit("pause", tolerance) for tolerance in model.groups.values())
+    may_pause = any((each.away or model.foreign) and limit("pause", each) for each in model.groups.values())
     return [
         Fault(
             unit=context.first + turn,

@@ -128,6 +128,12 @@ class Liveness(msgspec.Struct, frozen=True, kw_only=True):
     summary: str = ""
     """The first unserved request. The `notes` are the other parts of the `sentence`."""
     notes: tuple[str, ...] = ()
+    problem: str = ""
+    """The label of a violation other than a missed recovery, such as `unfinished operation`."""
+    until: int | None = None
+    """When it was established, if that was before the end of the run."""
+    unit: int | None = None
+    """The fault that it concerns: an outage, or an administrative operation."""
 
     @property
     def is_violated(self) -> bool:

@@ -138,7 +138,7 @@ def _described(failure: Failure, run: Graded) -> Violation:
                 evidence=stack,
             )
     liveness = run.record.liveness
-    prefix = f"the system did not {_violated_guarantee(run.record)}: "
+    prefix = f"{liveness.problem}: " if liveness.problem else f"the system did not {_violated_guarantee(run.record)}: "
     sentence = prefix + sanitize_text(liveness.sentence)
     summary = prefix + sanitize_text(liveness.summary or liveness.sentence)
     return Violation(kind="liveness", found_by="liveness", sentence=sentence, summary=summary)

@@ -13,11 +13,11 @@ from typing import Final
 from splitbrain.errors import UsageError
 from splitbrain.support.units import Duration
 
-from ..admin import steps_of
+from ..admin import ARGUMENTS, steps_of
 from ..course_lab import CourseLab
-from ..database import SERVER, Adapter, AdminStep, Group, Program, Site
+from ..database import SERVER, Adapter, Admin, AdminStep, Group, Program, Site
 from ..external.declare import DEFAULT_TOLERANCE, MINORITY, deploy, external, require_start_step
-from ..knobs import Knob, require_knobs
+from ..knobs import Choice, Knob, require_knobs
 from ..log_patterns import FailOnLog
 from ..system import DEFAULT_LIVENESS_NS, NamedWorkload, System, Tolerance
 from .adapter import CommandLine, StoreAdapter, StoreAdapterWithRoles, Text
@@ -57,7 +57,7 @@ def store(
     fail_on_log: FailOnLog = (),
     ignore_in_log: Sequence[str] = (),
     unprivileged: bool = False,
-    admin: Mapping[str, AdminStep | tuple[AdminStep, AdminStep]] = {},
+    admin: Mapping[str, AdminStep | tuple[AdminStep, AdminStep] | Admin] = {},
     groups: Mapping[str, Group] = {},
     localhost_ports: Sequence[int] | Mapping[str, Sequence[int]] = (),
     writes_to: str = "",
@@ -65,7 +65,7 @@ def store(
     name: str = "",
     workloads: Sequence[str | NamedWorkload] = (),
     options: Mapping[str, tuple[str, ...]] = {},
-    knobs: Mapping[str, Knob] = {},
+    knobs: Mapping[str, Knob | Choice] = {},
     tolerance: Tolerance = DEFAULT_TOLERANCE,
     liveness: Duration | None = DEFAULT_LIVENESS_NS,
     failover: Duration | None = None,
@@ -103,7 +103,8 @@ def store(
         env: The servers' environment variables.
         files: Files to create in each server's directory: their contents by name. A name ending in `/` is a folder.
         bootstrap: Extra arguments for the first start of the first server.
-        join: Extra arguments for the first start of the other servers, which then start one by one.
+        join: Extra arguments for the first start of the other servers, which then start one by one, and of a server
+            that joins again.
         set_up: Called with the first server's `Site` once all servers listen, and again if it raises OSError, Refused
             or Unknown. It may return `site.secrets`: see docs/reference/stores.md#start-steps.
         after_start: Called with each server's `Site` after `set_up` and each restart, until it succeeds.
@@ -111,8 +112,8 @@ def store(
             docs/reference/logs.md#add-patterns.
         ignore_in_log: Regular expressions for logged reports that do not fail the run.
         unprivileged: True to run the servers as a non-root user.
-        admin: Operations to inject as faults, by name: a request, a function of the server's `Site`, or a pair whose
-            second step undoes the first.
+        admin: Operations to inject as faults, by name: a request, a function of the server's `Site`, a pair whose
+            second step undoes the first, or an `Admin`.
         groups: The kinds of servers, in their start order.
         localhost_ports: For docs/reference/adapters.md#peers-at-localhost. Without `port`, a server's first port is for
             clients.
@@ -159,6 +160,9 @@ def store(
         admin=admin,
     )
     adapter._after_start_step = after_start
+    adapter.groups = groups
+    if "leave" in kinds and not (join or "join" in kinds):
+        raise UsageError("store(): a server that leaves must join again: pass `join` to the client or to store()")
     require_knobs(knobs)
     _require_valid_templates(adapter, [*options, *knobs], groups)
     _require_port(port, groups, bool(localhost_ports))
@@ -167,6 +171,8 @@ def store(
         raise UsageError(f"store(): writes_to is {writes_to!r:.80}: choose from {', '.join(known)}")
     adapter._announces_roles = lab is not None and lab.reports_roles
     adapter._rejects_as_follower = lab is None and isinstance(client, StoreProtocol) and client.not_leader != ()
+    adapter._changes_members = "leave" in kinds
+    adapter._reports_nonvoters = isinstance(client, StoreProtocol) and client.nonvoter != ()
     adapter.ports = (port,) if port else ()
     adapter.fail_on_log, adapter.ignore_in_log = fail_on_log, ignore_in_log
     adapter._is_durable = durable
@@ -318,7 +324,7 @@ def _require_valid_client_templates(adapter: StoreAdapter, server_fields: Sequen
         if not isinstance(adapter.client, StoreProtocol):
             raise UsageError(f"store(): a client class cannot send {request!r:.80}: pass a function in `admin`")
         adapter.client.require_valid_request(request)
-        require_known_fields("admin", request, client_fields)
+        require_known_fields("admin", request, (*client_fields, *ARGUMENTS))
     if isinstance(adapter.client, Process):
         require_known_fields("the client's command", adapter.client.command, (*client_fields, "client"))
         split_command(adapter.client.command, adapter.settings.here)

@@ -79,8 +79,8 @@ class Fields:
                 return [*group].index(site.name) + 1
             case "count":
                 return len(group)
-            case "first":
-                return next(iter(group.values()))
+            case "first":  # A server that joins again cannot join itself.
+                return next(fields for server, fields in group.items() if not (site.joins and server == site.name))
             case "cluster":
                 listed = [*group.values()]
             case "peers":
@@ -121,7 +121,8 @@ def require_known_fields(argument: str, template: object, known: Collection[str]
     except ValueError as error:
         raise UsageError(f"store(): {argument}: {error}: double all literal braces, or none") from None
     for name in used:
-        field = name.removeprefix("first.") if "first" in known else name
+        server, _, part = name.partition(".")
+        field = part if part and server in ("first", "other") and server in known else name
         if _is_secret_field(field) and "secrets" not in known:
             if SECRET_FIELDS not in known:
                 raise UsageError(f"store(): {argument} cannot use {{{name}}}: only requests after a `set_up` have it")

@@ -12,7 +12,7 @@ import h11
 from splitbrain.errors import UsageError
 
 from .escaping import KEY, Escape, for_json, for_url, line_problem, replaced
-from .protocol import Codec, Kind, TcpProtocol
+from .protocol import MEMBERSHIP, Codec, Kind, TcpProtocol
 from .responses import DefaultStatus, Pattern, Response, response_of, text_of
 
 _REQUEST: Final = re.compile(r"([A-Z]+) +(/\S*)\s*(.*)", re.DOTALL)
@@ -74,7 +74,7 @@ class Http(TcpProtocol):
 
     def _is_acknowledged(self, kind: Kind, response: Response) -> bool:
         """After 202 Accepted, the write may be applied later, or never (RFC 9110, section 15.3.3)."""
-        if response.status == HTTPStatus.ACCEPTED and self.ok is None and kind != "join":
+        if response.status == HTTPStatus.ACCEPTED and self.ok is None and kind not in MEMBERSHIP:
             return False
         return super()._is_acknowledged(kind, response)
 

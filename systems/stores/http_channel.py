@@ -22,7 +22,7 @@ class HttpChannel(TcpChannel):
     def _new_codec(self) -> Codec:
         protocol, site = self._protocol, self._site
         headers = {"Accept-Encoding": "identity", **protocol.headers}  # By default, a server may choose any encoding.
-        if self._subject.name != site.name:  # A join precedes `set_up`.
+        if self._subject.name != site.name and not site.secrets:  # A join precedes `set_up`.
             headers = {name: value for name, value in headers.items() if not uses_secrets(value)}
         host = self._fill_for_server(protocol.tls.server_name) if protocol.tls else site.address
         endpoint = site.endpoint if host == site.address else f"{host}:{site.port}"

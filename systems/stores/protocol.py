@@ -22,6 +22,7 @@ from typing import Any, ClassVar, Final, Literal, NamedTuple, Protocol
 
 from splitbrain.errors import UsageError
 
+from ..database import NONVOTER
 from .escaping import KEY, in_line, line_problem
 from .exchange import Ambiguity, Meaning
 from .responses import (
@@ -40,12 +41,13 @@ from .responses import (
 from .values import STORED_VALUE
 lazy from .tls import Tls
 
-type Kind = Literal["read", "write", "append", "cas", "create", "status", "join"]
+type Kind = Literal["read", "write", "append", "cas", "create", "status", "join", "leave"]
 type Result = str | bool | None
-"""A read returns the value, or None for a missing key. Other requests return whether they succeeded."""
+"""A read returns the value, or None for a missing key, and `status` the role. Others return whether they succeeded."""
 
-KINDS: Final[tuple[Kind, ...]] = ("read", "write", "append", "cas", "create", "status", "join")
+KINDS: Final[tuple[Kind, ...]] = ("read", "write", "append", "cas", "create", "status", "join", "leave")
 CHANGES: Final[tuple[Kind, ...]] = ("write", "append", "cas", "create")
+MEMBERSHIP: Final[tuple[Kind, ...]] = ("join", "leave")
 _ID_FIELDS: Final = ("id", "client", "sequence")
 _MESSAGE: Final = re.compile(r"(?!(nil|null|none|undefined|empty)$)[-0-9 ]*[a-z]{2}[ -~]*", re.IGNORECASE)
 """A line of words, other than the usual spellings of null."""
@@ -98,6 +100,7 @@ class StoreProtocol:
     create: Template | None = None  # Writes only if the key is missing.
     status: Template | None = None  # Asks for the server's role. The pattern `leader` recognizes a leader.
     join: Template | None = None  # Adds a server to the cluster.
+    leave: Template | None = None  # Removes one.
 
     value: Extractor | None = None
     ok: Pattern | None = None  # None selects the protocol's default. The pattern () matches nothing.
@@ -106,6 +109,7 @@ class StoreProtocol:
     mismatch: Pattern = ()  # The condition of `cas` or `create` failed.
     unknown: Pattern = ()
     leader: Pattern = ()
+    nonvoter: Pattern = ()  # The response to `status` of a server that does not vote.
 
     retry: bool = False  # Repeats a changing request whose outcome is unknown. The store must detect duplicates.
 
@@ -113,7 +117,7 @@ class StoreProtocol:
 
     def __post_init__(self) -> None:
         name = type(self).__name__
-        for field in ("ok", "missing", "not_leader", "mismatch", "unknown", "leader"):
+        for field in ("ok", "missing", "not_leader", "mismatch", "unknown", "leader", "nonvoter"):
             pattern = getattr(self, field)
             if not is_pattern(pattern) and (field, pattern) != ("ok", None):
                 raise UsageError(
@@ -127,6 +131,8 @@ class StoreProtocol:
             raise UsageError(f"{name}(): cas needs `mismatch`, the response to a comparison that fails")
         if bool(self.status) != (self.leader != ()):
             raise UsageError(f"{name}(): pass both `status` (a request) and `leader` (the leader's response to it)")
+        if self.nonvoter != () and not self.status:
+            raise UsageError(f"{name}(): nonvoter is a response to `status`: pass that request, and `leader`")
         for kind, template in self.templates.items():
             for field in _NEEDED_FIELDS.get(kind, ()):
                 if isinstance(template, str) and f"{{{field}}}" not in template:
@@ -163,7 +169,8 @@ class StoreProtocol:
     def result(self, kind: Kind, response: Response) -> Result:
         """Return the result of a response that is not a rejection. Raises UnrecognizedError."""
         if kind == "status":
-            return matches(self.leader, response)
+            roles = {"leader": self.leader, NONVOTER: self.nonvoter}
+            return next((role for role, pattern in roles.items() if matches(pattern, response)), "follower")
         match self._meaning(kind, response):
             case "value":
                 return self.value_in(response)
@@ -289,7 +296,7 @@ class StoreProtocol:
         if self.ok is not None and affirming_patterns(self.ok, response):
             return True
         # `ok` describes the response to a write, so a join may also succeed by its status alone.
-        uses_default = self.ok is None or (kind == "join" and self.has_status_codes)
+        uses_default = self.ok is None or (kind in MEMBERSHIP and self.has_status_codes)
         return uses_default and not failure_words(response.text)
 
 

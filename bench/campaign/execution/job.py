@@ -66,6 +66,7 @@ from ...search.knob_choice import with_knobs, without_knobs
 from ...search.run_coverage import coverage_of
 from ...search.search_run import SearchRun
 from ...search.strategies import search_run_of
+from ...storage.run_directory import run_path
 from ...time_budget import OutOfTime, TimeBudget
 from ...verdict_guard import VerdictGuard
 from .confirmation import TIME_LIMIT_FACTOR, Confirmation, FailureToConfirm, confirm
@@ -74,6 +75,7 @@ lazy from ...shrinking.shrinker import shrink_to_required_kinds
 lazy from ...shrinking.stored_run import shrink_and_save
 lazy from .code_coverage import traced
 
+OUTAGES_FOLDER: Final = "outages"
 OUT_OF_TIME: Final = "the campaign ran out of time"
 
 
@@ -201,7 +203,7 @@ class _JobRunner:
         try:
             with guard:
                 result = self._run_and_localize()
-                self._result = result
+                self._result = _with_saved_outage(job, result)
                 if job.shrink_seconds:
                     shrink_note = _shrink(job, result, time.monotonic() - self._start_monotonic, self._investigation)
                 elif job.kinds_seconds and result.found_by:
@@ -247,7 +249,7 @@ class _JobRunner:
         search = search_run_type(self._run_unsaved, self._investigation, self._on_verdict, folder, runs_dir)
         self._search_run = search
         search.effort = job.effort or search.effort
-        search.knobs = {name: int(value) for name, value in job.test.options if name in (job.drawn_knobs or ())}
+        search.knobs = {name: value for name, value in job.test.options if name in (job.drawn_knobs or ())}
         search.execute(with_choices(job.test, search.effort.sizes))
         if job.diagnoses:
             search.wall_seconds = job.wall_seconds or inf
@@ -419,6 +421,17 @@ def _secondary_failure_row(job: Job, result: RunResult) -> RerunRow:
     """Build the row of a rerun that failed differently from the original run."""
     row = replace(_row(job, result, None), directory="", effort=msgspec.UNSET)
     return RerunRow(**asdict(row), of=str(job.number), purpose="second", test=result.test)
+
+
+def _with_saved_outage(job: Job, result: RunResult) -> RunResult:
+    """Save a passing run in which a majority served no client, so that its warning can point to it."""
+    record = result.record
+    runs_dir = Path(job.directory).parent.parent if job.directory else job.runs_dir
+    if not (record.unserved_majority and record.grade == "valid" and runs_dir) or result.directory:
+        return result
+    directory = store(result, run_path(Path(runs_dir), OUTAGES_FOLDER, result.test)).directory
+    warnings = [f"to repeat that outage with logs, run `{replay_command(directory)}`"] if directory else []
+    return changed(result, record=replace(record, warnings=(*record.warnings, *warnings)))
 
 
 def _shrink(job: Job, result: RunResult, elapsed_seconds: float, investigation: Investigation) -> str:

@@ -1,7 +1,7 @@
 """Finds a partition during which a connected majority of the servers served no client.
 
 For example, n1 is isolated for 10 s. n2 and n3 should elect a leader within the system's `failover` time, but no
-operation succeeds until the partition ends.
+operation succeeds until the partition ends. This is only a warning: outages.py decides which outages are violations.
 """
 
 from collections.abc import Sequence
@@ -62,7 +62,7 @@ def unserved_majority(run: RunMetrics) -> UnservedMajority | None:
         majority = _connected_majority(units[cut.unit], servers.names)
         is_long = stop - start > (run.system.fault_model.failover or DEFAULT_FAILOVER_NS)
         if majority and is_long and tried >= len(servers.names):
-            may_set_failover = not has_verified_declaration(run.system)
+            may_set_failover = run.system.fault_model.failover is None and not has_verified_declaration(run.system)
             outages.append(UnservedMajority(majority, stop - start, tried, may_set_failover))
     return max(outages, key=lambda outage: outage.length, default=None)
 

@@ -85,13 +85,13 @@ def set_up(database: Adapter, site: Site) -> StepResult:
 
 def differences(database: Adapter, sites: Sequence[Site]) -> str:
     """Describe how the servers differ, or return "" if they agree. A failed `assert` counts as a difference."""
-    return _failure_message(lambda: database.differences(sites))
+    return failure_message(lambda: database.differences(sites))
 
 
 def check(database: Adapter, site: Site, name: str) -> str:
     """Run the named check. Return its failure message, or "" if it passes."""
     run = next(candidate.run for candidate in database.checks() if candidate.name == name)
-    return _failure_message(lambda: _validate_check_result(run(site)))
+    return failure_message(lambda: _validate_check_result(run(site)))
 
 
 def remove_member(database: Adapter, site: Site, member: Site) -> None:
@@ -102,6 +102,13 @@ def add_member(database: Adapter, site: Site, member: Site) -> None:
     database.add_member(site, member)
 
 
+def failure_message(run_check: Callable[[], str | None]) -> str:
+    try:
+        return str(run_check() or "")
+    except AssertionError as error:
+        return f"{str(error) or 'an assertion failed'} ({line_of(error)})"
+
+
 def _attempt(method: str, database: Adapter, site: Site) -> StepResult:
     retryable_errors: tuple[type[Exception], ...] = (Refused, Unknown, OSError, *database.refused, *database.unknown)
     with calling(method, site.name):
@@ -109,13 +116,6 @@ def _attempt(method: str, database: Adapter, site: Site) -> StepResult:
             return secrets_in(getattr(database, method)(site))
         except retryable_errors as error:
             return str(database.translated(error)) or type(error).__name__
-
-
-def _failure_message(run_check: Callable[[], str | None]) -> str:
-    try:
-        return str(run_check() or "")
-    except AssertionError as error:
-        return f"{str(error) or 'an assertion failed'} ({line_of(error)})"
 
 
 def _validate_check_result(returned: object) -> str | None:

@@ -1,21 +1,35 @@
 """Runs `after_start` or an administrative step in a worker, which loads this module only if it needs it."""
 
 from subprocess import CompletedProcess
+from typing import Literal
 
-from splitbrain.systems.admin import operations_of
+from splitbrain.systems.admin import arguments_of, operations_of
 from splitbrain.systems.database import Adapter, Refused, Site
 from splitbrain.systems.groups import adapter_of
 lazy from splitbrain.systems.stores.adapter import send_admin_request
 
+from .adapter_calls import failure_message
 
-def run_step(database: Adapter, site: Site, *, name: str, is_undo: bool) -> None:
+type Part = Literal["step", "undo", "done"]
+
+
+def run_step(database: Adapter, site: Site, *, name: str, part: Part, key: str, other: str) -> str:
+    """Return the message of a failed assertion, or "". Raises Refused or Unknown unless the step has succeeded."""
     operation = operations_of(database)[name]
-    step = operation.undo if is_undo else operation.step
-    assert step is not None
+    step = getattr(operation, part)
+    other_site = site._of(other) if other else None
     if not callable(step):
-        send_admin_request(database, site, step)
-        return
-    _require_success(step(site))
+        # The leader may have changed since the first step.
+        send_admin_request(database, site, step, key, other_site, follows=part != "step" or bool(operation.group))
+        return ""
+    available = {"key": key, "other": other_site}
+    arguments = {argument: available[argument] for argument in arguments_of(step)}
+
+    def run() -> None:
+        result = step(site, **arguments)
+        _require_success(bool(result) if part == "done" and not isinstance(result, CompletedProcess) else result)
+
+    return failure_message(run)
 
 
 def run_after_start(database: Adapter, site: Site) -> None:

@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from random import Random
 
-from splitbrain.nemesis.cluster.primitives import UnhandledFaultError
+from splitbrain.nemesis.cluster.primitives import Time, UnhandledFaultError
 from splitbrain.nemesis.family import FILE_ERRORS, Family
 from splitbrain.nemesis.fault import Effect, Fault
 from splitbrain.nemesis.loss import Loss
@@ -35,9 +35,10 @@ class DatabaseSupervisor(Supervisor[Server]):
         caller: Callable[[str], Caller],
         clock: RunClock,
         shutdowns: GracefulShutdowns,
+        timers: Time,
     ) -> None:
         super().__init__(servers)
-        self.members = MembershipChanges(servers, caller, self.start, clock)
+        self.members = MembershipChanges(servers, caller, self.start, clock, timers)
         self._recorder = recorder
         self._shutdowns = shutdowns
         self._disk_faults: dict[tuple[str, int], tuple[Effect, int]] = {}

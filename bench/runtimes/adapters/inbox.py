@@ -50,6 +50,9 @@ class Inbox:
         self._servers = servers
         self.keys: set[str] = set()
         """The keys of all operations so far."""
+        self.invoked_count = 0
+        self.key_in_use = ""
+        """The key of the latest operation."""
         self._timers = timers
         self._injector = injector
         self._reports = reports
@@ -61,10 +64,12 @@ class Inbox:
 
     def record_invocation(self, client: Client, op: Invocation) -> None:
         """Record that a client has started an operation."""
+        self.invoked_count += 1
         start_counts = {name: server.start_count for name, server in self._servers.items()}
         self._pending_operations[op.operation] = client, op, start_counts
         if op.key is not None:
-            self.keys.add(str(op.key))
+            self.key_in_use = str(op.key)
+            self.keys.add(self.key_in_use)
         self._injector.fire("invoke", op.f, client)
 
     def post(self, event: Posted) -> None:

@@ -4,6 +4,7 @@ from collections.abc import Mapping, Sequence
 
 from splitbrain.histories.event import Invocation
 from splitbrain.nemesis.cluster.leader_inference import LeaderInference, Write
+from splitbrain.systems.database import NONVOTER
 from splitbrain.systems.stores.exchange import Exchange
 
 from ..processes.recorder import Recorder
@@ -47,7 +48,8 @@ class InferredRoles:
             server = self._servers[name]
             # A rejection is seen only when its operation ends, which can be a whole timeout later.
             is_outdated = role == "follower" and op.time < max(server.role_inferred_at or 0, server.role_polled_at)
-            if is_outdated or not server.up or server.blocked:
+            is_still_nonvoter = role == "follower" and server.role == NONVOTER
+            if is_outdated or is_still_nonvoter or not server.up or server.blocked:
                 continue
             server.role_inferred_at = now if role == "leader" else op.time
             self._recorder.role(name, role, is_inferred=True)

@@ -15,7 +15,9 @@ from dataclasses import replace
 from itertools import cycle
 from typing import Final
 
-from splitbrain.support.units import SECOND
+from splitbrain.nemesis.cluster.leader_inference import is_leader
+from splitbrain.nemesis.cluster.primitives import Time
+from splitbrain.support.units import MILLISECOND, SECOND
 from splitbrain.systems.database import Adapter, Refused, Site, Unknown
 
 from ..crashes.crash import describe_exit_code
@@ -29,10 +31,11 @@ REQUEST_TIMEOUT_SECONDS: Final = 5.0
 """The timeout of one membership request, in seconds."""
 RETRY_DELAY_SECONDS: Final = 0.25
 """Seconds between two attempts."""
+STEP_INTERVAL_NS: Final = 20 * MILLISECOND
 
 
 class MembershipChanges:
-    """Runs membership changes concurrently with clients and other faults. The runtime must call `advance` often.
+    """Runs membership changes concurrently with clients and other faults. A blocking wait must call `advance`.
 
     `caller` calls the adapter from a server's network. `start` starts a server's processes.
     """
@@ -43,12 +46,14 @@ class MembershipChanges:
         caller: Callable[[str], Caller],
         start: Callable[[str], None],
         clock: RunClock,
+        timers: Time,
     ) -> None:
         self.notes: list[str] = []
         self._servers = servers
         self._caller = caller
         self._start = start
         self._clock = clock
+        self._timers = timers
         self._changes: dict[str, Iterator[None]] = {}
         self._closed = threading.Event()
 
@@ -60,7 +65,7 @@ class MembershipChanges:
         else:
             server.withdraw()
             self._changes[name] = self._change(server)
-        self.advance()
+        self._keep_advancing()
 
     def advance(self) -> None:
         """Advance each pending change. Raises ContractError if the adapter's code fails."""
@@ -72,6 +77,12 @@ class MembershipChanges:
 
     def close(self) -> None:
         self._closed.set()
+
+    def _keep_advancing(self) -> None:
+        """Use timers, because the runner wakes at other times in a walk than in its recording."""
+        self.advance()
+        if self._changes:
+            self._timers.call(STEP_INTERVAL_NS, self._keep_advancing)
 
     def _change(self, server: Server) -> Iterator[None]:
         """Remove, wipe and re-add one server. Yield whenever a step has to wait."""
@@ -116,6 +127,7 @@ class MembershipChanges:
         errors: list[Exception] = []
         peers = [other for other in self._servers.values() if other is not server]
         peers = [other for other in peers if other.site.group == server.site.group] or peers  # Prefer its own group.
+        peers.sort(key=lambda peer: not is_leader(peer))  # It may be cut off, and still accept the change.
 
         def ask() -> None:
             for peer in cycle(peers or [server]):

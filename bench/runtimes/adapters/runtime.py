@@ -19,6 +19,8 @@ from math import inf
 from types import TracebackType
 from urllib.parse import quote
 
+from msgspec import structs
+
 from splitbrain.errors import BenchError, UsageError
 from splitbrain.nemesis.cluster.leader_inference import LeaderInference, is_leader
 from splitbrain.nemesis.cluster.primitives import FaultPrimitives, Requests
@@ -31,7 +33,7 @@ from splitbrain.reports.model.record import Finding
 from splitbrain.support.garbage_collection import rare_collections
 from splitbrain.support.interrupts import INTERRUPTS
 from splitbrain.support.units import SECOND
-from splitbrain.systems.database import READS, Check, Site, supports_membership_changes
+from splitbrain.systems.database import READS, Check, Site
 from splitbrain.systems.groups import defines, is_declared_store
 from splitbrain.systems.stores.adapter import has_process_client, may_contact_any_server, shell_syntax_warning
 from splitbrain.systems.traits import clients_choose_server, framework_of, replaces_clients
@@ -72,7 +74,6 @@ from .final_checks import FinalChecks
 from .inbox import Inbox
 from .inferred_roles import InferredRoles
 from .lab_hosts import LabHosts
-from .named_faults import requested_families
 from .restarts import Restarts
 from .served_requests import ServedRequests
 from .server import POLL_INTERVAL_SECONDS, Server
@@ -110,10 +111,6 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         assert database is not None
         if start_time_of(os.getpid()) is None:
             raise UsageError("running external servers requires Linux with /proc")
-        if requested_families(test, ["members"]) and not supports_membership_changes(database):
-            raise UsageError(
-                f"faults: members needs the methods add_member and remove_member, which {system.name} lacks"
-            )
 
         clean()
         self._database = database
@@ -161,9 +158,9 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
 
         # Set up fault injection.
         self._timers = timers = Timers(clock)
-        self._admin = AdminCalls(backend, self._servers)
+        self._admin = AdminCalls(backend, self._servers, lambda: self._inbox.key_in_use)
         self._shutdowns = GracefulShutdowns(self._servers, backend.process_timers or timers)
-        supervisor = DatabaseSupervisor(self._servers, self._recorder, backend.caller, clock, self._shutdowns)
+        supervisor = DatabaseSupervisor(self._servers, self._recorder, backend.caller, clock, self._shutdowns, timers)
         self._supervisor = supervisor
         links = PacketLinks(backend.network, self._round_trips, clock)
         primitives = FaultPrimitives(
@@ -199,7 +196,8 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         self._coverage_warnings: tuple[str, ...] = ()
         self._infers_leader = is_declared_store(database) and not clients_choose_server(system)
         is_walk = config.plan is not None and config.plan.has_walk
-        self._infers_all_roles = self._infers_leader and (is_walk or any(request.direct for request in test.requests))
+        has_direct_requests = is_walk or any(request.direct for request in test.requests)
+        self._infers_all_roles = self._infers_leader and has_direct_requests and not database._reports_nonvoters
         """The direct requests of a walk reveal the roles. Polls would add a quarter to its cost."""
         inference = LeaderInference(self._contacts.values(), self._injector.effects.values())
         self._inbox = Inbox(
@@ -302,6 +300,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
 
     def _listen(self, moments: Moments) -> None:
         moments.servers = self._servers
+        moments.is_administering = self._admin.has_unfinished_calls
         self._backend.listen(moments, lambda: self._events.append(MomentCame()))
 
     def _heal(self) -> None:
@@ -343,6 +342,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             self._backend.await_network()
             self._admin.undo_all()  # An operation such as a drain may keep its server from becoming ready.
             self._startup.wait_until_ready(is_healing=True)
+            self._admin.await_calls()
             self._admin.await_undo_steps()
             self._healing = False
             self._count_packets()
@@ -350,7 +350,8 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         self._inbox.wait(until)
         events = self._events.take()
         reports = self._log_watcher.settled(events)
-        if self._heals_on_violation and self._assertions.protocol.findings and not self._is_healed:
+        has_findings = self._assertions.protocol.findings or self._admin.findings
+        if self._heals_on_violation and has_findings and not self._is_healed:
             events.append(FaultsOver())
         # The recording of a walk has no moments, and must poll the roles at the same times.
         if not all(isinstance(event, Completed | MomentCame) for event in events):
@@ -385,6 +386,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             ignored_errors=self._log_watcher.ignored_errors,
             reached=tuple(f"the check {name}" for name in checked.passed),
             failed_undo=self._admin.failed_undo,
+            unfinished_operation=self._admin.unfinished,
             failed_after_start=self._startup.failed_after_start,
             shutdown_crashes=self._crashes.shutdown_crashes,
             unclean_shutdowns=self._shutdowns.unclean_count,
@@ -396,6 +398,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         )
         record = self._log_watcher.added_to(self._backend.extend_record(record))
         record = self._assertions.added_to(record, self._end_time or self.now, self._clock.origin)
+        record = structs.replace(record, findings=(*record.findings, *self._admin.findings))
         return self._backend.mask.record(record)
 
     def _warnings(self) -> tuple[str, ...]:
@@ -516,7 +519,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             self._startup_crash = error
             self._crashes.has_crashed = True
         self._clients = [self._new_client(name) for name in self._contacts]
-        self._backend.begin(self._injector)
+        self._backend.begin(self._injector, lambda: self._inbox.invoked_count)
         self.first_start = self._clock.now
         self._clock.origin += self._clock.now
         if self._restarts:
@@ -562,7 +565,6 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
     def _poll_servers(self, *, checks_exits: bool = True) -> None:
         """Report servers that exited unexpectedly, or whose hosts are unreachable."""
         self._admin.raise_error()
-        self._supervisor.members.advance()
         self._restarts.advance()
         self._backend.read_assertions()
         for server in self._servers.values():

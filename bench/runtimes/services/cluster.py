@@ -7,6 +7,7 @@ from itertools import repeat
 from splitbrain.errors import UsageError
 from splitbrain.histories.event import Invocation
 from splitbrain.systems.database import READS
+from splitbrain.systems.knobs import KnobValue
 
 from ..assertions.collector import Collector
 from .import_path import ImportPath
@@ -60,7 +61,7 @@ class Cluster:
     linked: bool = False
     assertions: Collector | None = None
     logs: NodeLogs | None = None
-    knobs: dict[str, int] = field(default_factory=dict)  # The keyword arguments of `main`.
+    knobs: dict[str, KnobValue] = field(default_factory=dict)  # The keyword arguments of `main`.
 
     @property
     def loopback_advice(self) -> str:

@@ -50,7 +50,7 @@ class Server(msgspec.Struct, frozen=True):
     directory: str
     leads: ImportPath | None = None
     ports: tuple[int, ...] = ()
-    knobs: dict[str, int] = {}
+    knobs: dict[str, int | str] = {}
 
 
 def lookups(addresses: Mapping[Any, str]) -> dict[str, Any]:

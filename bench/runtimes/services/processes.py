@@ -14,6 +14,7 @@ from splitbrain.histories.operation import Value
 from splitbrain.support.module_path import PYTHON, child_variables
 from splitbrain.systems.database import Adapter, Site, Unknown
 from splitbrain.systems.external.declare import external
+from splitbrain.systems.knobs import Knobs, knob_values
 from splitbrain.systems.node import ClientNode, Node
 from splitbrain.systems.system import Deployment, System
 
@@ -27,15 +28,15 @@ class ServiceProcesses(Adapter):
 
     _is_generated = True
 
-    def __init__(self, service: Declaration, knob_names: Sequence[str] = ()) -> None:
+    def __init__(self, service: Declaration, knobs: Knobs = frozendict()) -> None:
         self.service = service
-        self._knob_names = knob_names
+        self._knobs = knobs
 
     def commands(self, site: Site) -> Sequence[Sequence[str]]:
         service = self.service
         port = self._with_port(site).port
         addresses = dict(site.addresses)
-        knobs = {name: int(site.options[name]) for name in self._knob_names}
+        knobs = knob_values(self._knobs, site.options.items())
         server = Server(
             service.main, site.name, port, addresses, str(site.directory), service.leads, service.ports, knobs
         )
@@ -114,7 +115,7 @@ def as_processes(system: System, service: Declaration) -> System:
     real_system = external(
         system.name,
         system.summary,
-        adapter_class(service, tuple(system.knobs)),
+        adapter_class(service, dict(system.knobs)),
         note=model.note,
         workloads=system.workloads,
         tolerance=model.groups["server"],

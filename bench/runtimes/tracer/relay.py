@@ -35,6 +35,8 @@ from .traffic_log import TrafficLog, WireTap
 from .wire import Wire
 lazy from .interceptor import Interceptor
 
+OWN_UNIT: Final = -2
+"""The id of a delay that is not a fault of the run (storms.py)."""
 _HANDOVER: Final = Struct("=c4s2s4s2sII")
 _CONNECTION, _DATAGRAM, _PORT_QUERY = b"C", b"D", b"Q"
 _LOOPBACK_OCTET: Final = 127
@@ -100,8 +102,8 @@ class Relay:
         """The first address outside the run that each node has tried to connect to."""
         self.backs_off = False
         """Whether TCP resumes only at its next retransmission after a long partition, instead of immediately."""
-        self.backoff_end = 0
-        """The end time of the latest retransmission backoff."""
+        self.backoffs: list[tuple[int, int]] = []
+        """The start and the end of each retransmission backoff."""
         self.interceptor: Interceptor | None = None
         """It must be set before the first connection."""
         self.name_server: NameServer | None = None
@@ -169,8 +171,8 @@ class Relay:
         wire = self._wire(src, dst)
         was_cut = unit in wire.cuts
         wire.restore(unit, self._timers.now)
-        if was_cut and self.backs_off:
-            self.backoff_end = max(self.backoff_end, wire.back_off())
+        if was_cut and self.backs_off and (end := wire.back_off()):
+            self.backoffs.append((self._timers.now, end))
 
     def cut_power(self, node: str) -> None:
         """Make a node silent. Call it after its programs are killed, and before `collect` sees their sockets close."""
@@ -193,7 +195,9 @@ class Relay:
 
     def take_counts(self) -> Mapping[int, int]:
         """Return how many packets each fault has affected since the last call."""
-        return sum((wire.take_counts() for wire in self._wires.values()), Counter[int]())
+        counts = sum((wire.take_counts() for wire in self._wires.values()), Counter[int]())
+        del counts[OWN_UNIT]
+        return counts
 
     def close(self) -> None:
         self._loop.close_network()

@@ -165,6 +165,8 @@ def _pending_during_stalls(observed: ExternalTimeline, culprit: Operation) -> Se
 
 def _unserved_requests(observed: ExternalTimeline) -> Selected:
     """Select the stuck request, and the last faults and elections of its server."""
+    concerned = (fault for fault in observed.faults if fault.unit == observed.run.record.liveness.unit)
+    yield from ((fault.ref, KeyEventReason("the violation concerns this fault", ESSENTIAL)) for fault in concerned)
     first_unserved = stuck_request(observed)
     if first_unserved is None:
         return

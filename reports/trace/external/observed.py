@@ -169,7 +169,9 @@ class ExternalTimeline:
             return Ref(self.failure.time, "other", self.failure.source)
         if self.run.culprit is not None:
             return refs.outcome(self.run.culprit)
-        return Ref(self.run.record.ended_at, "other", self.run.violation)
+        record = self.run.record
+        until = record.liveness.until if self.failure.kind == "liveness" else None
+        return Ref(until or record.ended_at, "other", self.run.violation)
 
     @cached_property
     def failed_at(self) -> int:

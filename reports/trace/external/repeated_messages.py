@@ -3,8 +3,8 @@
     c0 → n1  KVServer.Get Key=x ×97
     n1 → c0  KVServer.Get reply Err=ErrWrongLeader ×97
 
-Each row is one recorded message. Its count covers the messages on that link that differ from it only in their numbers.
-The protocol is unknown, so healthy heartbeats are shown too.
+Each row is one recorded message. Its count covers the messages on that link that differ from it only in their numbers,
+or that have its size if they are not text. The protocol is unknown, so healthy heartbeats are shown too.
 """
 
 from collections import defaultdict
@@ -48,7 +48,7 @@ def repeated_messages(observed: ExternalTimeline, stuck: Operation) -> dict[Ref,
                 with_client.append(_conversation(observed.network, messages, min_count=1))
         elif nodes.issubset(observed.servers.names):
             readable = list(filter(observed.network.is_readable, messages))
-            between_servers.append(_conversation(observed.network, readable, MIN_REPEATS))
+            between_servers.append(_conversation(observed.network, readable or messages, MIN_REPEATS))
 
     # A single request may never have got a response. Beside retries, it is more likely a greeting.
     with_client = [conversation for conversation in with_client if len(conversation[0].messages) > 1] or with_client
@@ -76,15 +76,17 @@ def _messages_by_pair(observed: ExternalTimeline, stuck: Operation) -> dict[froz
 
 
 def _next_invocation(observed: ExternalTimeline, stuck: Operation, matches: Callable[[Operation], bool]) -> int:
-    """Return when the stuck client began its next matching operation, or else the end of the run."""
+    """Return when the stuck client began its next matching operation, or else the end of the wait."""
     later = (op for op in observed.operations.values() if op.node == stuck.node and op.invoked > stuck.invoked)
-    return next((op.invoked for op in later if matches(op)), observed.run.record.ended_at)
+    end = observed.run.record.liveness.until or observed.run.record.ended_at
+    return min(end, next((op.invoked for op in later if matches(op)), end))
 
 
 def _conversation(network: Network, messages: Sequence[Transfer], min_count: int) -> Conversation:
     by_sender: defaultdict[str, defaultdict[str, list[Transfer]]] = defaultdict(lambda: defaultdict(list))
     for message in messages:
-        by_sender[message.src][network.pattern(message)].append(message)
+        pattern = network.pattern(message) if network.is_readable(message) else f"{message.size} bytes"
+        by_sender[message.src][pattern].append(message)
 
     conversation: Conversation = []
     for by_pattern in by_sender.values():

@@ -5,12 +5,13 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain import Knob, Test, run
+from splitbrain import Choice, Knob, Test, UsageError, run
 from splitbrain.bench.campaign.execution.store import read_metadata, read_reruns, read_rows
 from splitbrain.bench.campaign.grouping.tally import Tally
 from splitbrain.bench.exit_codes import INVALID
 from splitbrain.bench.search.knob_choice import draw_knobs, nearest_values, open_knobs
 from splitbrain.bench.shrinking.shrinker import shrink
+from splitbrain.systems.knobs import knob_values
 
 SYSTEM = "compacting_nodes:system"
 SHORT = "--faults none --operations 40 -j1 --no-shrink"
@@ -77,3 +78,24 @@ def test_a_value_that_prevents_the_start_is_a_failure(cli, command: str) -> None
 def test_shrinking_keeps_only_the_needed_knob() -> None:
     failed = run(SYSTEM, bug="loses-data", faults="none", seed=1, options={"compact_after": 1, "unused": 5})
     assert shrink(failed).result.test.options == (("compact_after", "1"),)
+
+
+def test_a_search_draws_each_value_of_a_choice() -> None:
+    knobs = {"pre_vote": Choice("on", "off", "auto")}
+    drawn = Counter(draw_knobs(knobs, seed, "mostly low").get("pre_vote", "on") for seed in range(300))
+    assert drawn.keys() == {"on", "off", "auto"}
+    assert min(drawn.values()) > 70
+    assert nearest_values(knobs, [("pre_vote", "off")]) == {"pre_vote": "off"}
+    assert nearest_values(knobs, [("pre_vote", "removed")]) == {}
+
+
+def test_a_choice_takes_only_its_values() -> None:
+    knobs = {"pre_vote": Choice("on", "off")}
+    assert (knob_values(knobs, []), knob_values(knobs, [("pre_vote", "off")])) == (
+        {"pre_vote": "on"},
+        {"pre_vote": "off"},
+    )
+    with pytest.raises(UsageError, match="must be one of on, off"):
+        knob_values(knobs, [("pre_vote", "1")])
+    with pytest.raises(UsageError, match="pass several texts"):
+        Choice(True, False)

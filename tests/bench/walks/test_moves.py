@@ -90,7 +90,7 @@ def test_walks_stay_within_the_fault_model():
 
 def test_a_fault_that_the_system_does_not_tolerate_is_skipped():
     result = run("primary_backup", plan=walk("fail-disk any, jump all, isolate leader, serve"))
-    assert {effect.family for effect in result.record.effects} == {"partition", "kill"}  # The audit restarts servers.
+    assert {effect.family for effect in result.record.effects} == {"partition", "pause", "kill"}  # two of the audit
 
 
 @pytest.mark.parametrize(
@@ -103,9 +103,10 @@ def test_writes_form_chains(workload, operations):
     assert all(op.output for op in during if op.f == "cas")
 
 
-def test_the_audit_reads_every_written_key_and_restarts_the_servers():
+def test_the_audit_reads_every_written_key_needs_each_server_and_restarts_them():
     result = run("raft", workload="kv", servers=3, plan=walk("serve"))
-    [restart] = result.record.effects
+    without_follower, without_leader, restart = result.record.effects
+    assert without_follower.targets != without_leader.targets
     assert sorted(restart.targets) == ["s1", "s2", "s3"]
     reads = [op for op in result.history if op.f == "get" and op.key == "x"]
     assert reads[0].invoked < restart.started < reads[-1].invoked

@@ -18,7 +18,7 @@ def verbs_of(test, walks=20):
 @pytest.mark.parametrize(
     ("system", "options", "faults"),
     [
-        ("majority_store:system", {}, {*FAULT_MOVES} - {"administer"}),
+        ("majority_store:system", {}, {*FAULT_MOVES} - {"administer", "remove"}),
         ("majority_store:system", {"faults": "partition"}, NETWORK),
         ("majority_store:system", {"faults": "kill,files"}, {"kill", "restart", "fail-disk"}),
         ("logging_store:default", {}, {"pause", "kill", "restart", "power", "stall", "fail-disk", "jump"}),

@@ -221,3 +221,11 @@ def test_only_one_of_at_least_three_servers_is_damaged_in_a_run() -> None:
     assert damaged("abcde", before="c") == ("c",)
     assert damaged("abcde", before="c", down="c") == ()
     assert damaged("ab") == ()
+
+
+@pytest.mark.parametrize(
+    ("on", "chosen"),
+    [("primaries,s5", ("s2", "s5")), ("role:backup, primaries", ("s2", "s3")), ("role:nonvoter,s1,s1", ("s1",))],
+)
+def test_a_list_selects_the_union_of_its_parts(on: str, chosen: tuple[str, ...]) -> None:
+    assert run(fault("partition", on, "isolate")).chosen == chosen

@@ -67,8 +67,12 @@ def test_a_failed_undo_step_is_neither_a_pass_nor_a_violation():
     assert (record.grade, record.reason_code) == ("unknown", "failed-undo")
 
 
-@pytest.mark.parametrize(("system", "operation"), [("misspelled", "compact"), ("functions", "hang")])
-def test_a_refusal_or_timeout_is_not_a_test(system, operation):
+def test_a_function_that_never_returns_is_a_violation():
+    assert run_with("functions", admin("hang")).record.liveness.reason == "admin hang"
+
+
+def test_a_refusal_is_not_a_test():
+    system, operation = "misspelled", "compact"
     assert run_with(system, admin(operation)).record.grade == "inert"
 
     result = run_with(system, admin(operation), Fault(family="pause", at="2s", lasts="500ms"))
