@@ -65,6 +65,8 @@ class CombinedStep(Struct, frozen=True, omit_defaults=True, repr_omit_defaults=T
     also: tuple[str, ...] = ()
 
     def __post_init__(self) -> None:
+        if isinstance(self.also, str):
+            raise UsageError(f"CombinedStep: also is {self.also!r:.80}: pass a list of faults")
         force_setattr(self, "also", tuple(self.also))  # Keep the plan hashable if the caller passed a list.
 
     @property

@@ -5,12 +5,13 @@ from msgspec.structs import replace
 from splitbrain.nemesis.family import STOPS
 from splitbrain.nemesis.selection import NONE
 from splitbrain.reports.model.failure import failure_of
-from splitbrain.support.units import MILLISECOND, MIN_DURATION_NS
+from splitbrain.support.units import MILLISECOND
 
 from ..definition.recorded_walk import recording_of
 from ..definition.test import Test
 from ..pipeline.run import RunResult
 from ..walks.translation import steps_of
+from .pinned_test import as_schedule
 
 
 def recordings(result: RunResult) -> list[Test]:
@@ -37,6 +38,5 @@ def pinned(recording: Test, result: RunResult) -> Test:
         effect = effects.get(fault.unit)
         if effect is not None and fault.family in STOPS and effect.family in STOPS and effect.targets:
             fault = replace(fault, on=",".join(effect.targets))
-        # A schedule rejects a fault that ends in the first microseconds, as lacking a unit.
-        schedule.append(replace(fault, lasts=max(fault.lasts, MIN_DURATION_NS - fault.begins)))
-    return replace(recording, schedule=tuple(schedule), faults=NONE, plan=None)
+        schedule.append(fault)
+    return replace(recording, schedule=as_schedule(schedule), faults=NONE, plan=None)

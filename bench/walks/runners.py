@@ -1,6 +1,7 @@
 """Creates the runner of a test, with a walker if its plan has steps."""
 
 from collections.abc import Collection, Sequence
+from typing import Final
 
 from splitbrain.errors import UsageError
 from splitbrain.histories.journal import Journal
@@ -15,6 +16,8 @@ lazy from .cluster import TARGETS
 lazy from .moves import MOVES
 lazy from .translation import steps_of
 lazy from .walker import Walker
+
+MAX_COUNT: Final = 1_000_000
 
 
 def runner_of(prepared: PreparedRun, journal: Journal) -> Runner:
@@ -46,8 +49,8 @@ def _problem(verb: str, argument: str) -> str:
     match MOVES[verb].takes:
         case "" if argument:
             return f"`{verb}` takes no argument: remove {argument!r}, or put a comma before it"
-        case "count" if not (argument.isdecimal() and int(argument)):
-            return f"`{verb}` needs a positive integer, not {argument!r}"
+        case "count" if not (argument.isdecimal() and 0 < float(argument) <= MAX_COUNT):
+            return f"`{verb}` needs a positive integer up to {MAX_COUNT:,}, not {argument!r:.80}"
         case "target" if argument not in TARGETS:
             return f"`{verb}` needs a target, not {argument!r}: choose from {', '.join(TARGETS)}"
         case "moment" if argument not in MOMENTS:

@@ -10,7 +10,7 @@ from splitbrain.nemesis.scene import Scene
 from splitbrain.nemesis.walk_steps import CombinedStep, NarrowStep, WalkStep
 
 HAMMER_SIZE: Final = 25
-WEATHER: Final = {
+MESSAGE_FAULTS: Final = {
     "duplicate": "duplicate",
     "loss": "lose",
     "delay": "delay",
@@ -76,7 +76,7 @@ def _scene(scene: Scene) -> Iterator[str]:
         f"requests {scene.stranded}": scene.stranded,
         "hide": scene.hides,
     }
-    yield from (WEATHER[name] for name in scene.message_faults)
+    yield from (MESSAGE_FAULTS[name] for name in scene.message_faults)
     yield from (moves for moves, applies in parts.items() if applies)
 
 
