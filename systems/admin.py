@@ -88,6 +88,6 @@ def _errors(name: object, operation: Admin, adapter: Adapter) -> Iterator[str]:
             if not is_function_of_site(step, with_arguments=True):
                 yield "must be a regular function that takes only a Site, and perhaps `key` and `other`"
         elif not isinstance(step, str) or not step.strip():
-            yield f"is {step!r:.80}: pass a request, or a function that takes a Site"
+            yield f"has the step {step!r:.80}: pass a request, or a function that takes a Site"
         elif not (adapter._is_store or _HTTP_REQUEST.match(step)):
             yield f'is {step!r:.80}: pass an HTTP request such as "POST /compact", or a function that takes a Site'

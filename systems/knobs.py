@@ -100,7 +100,10 @@ def knob_values(knobs: Knobs, options: Iterable[tuple[str, str]]) -> dict[str, K
 def require_knobs(knobs: object) -> None:
     """Raise UsageError unless the argument maps valid names to knobs."""
     if not isinstance(knobs, Mapping) or not all(isinstance(knob, Knob | Choice) for knob in knobs.values()):
-        raise UsageError("knobs must map names to knobs, as in {'batch_size': Knob(default=64, low=1, high=64)}")
+        raise UsageError(
+            "knobs must map names to knobs, as in {'batch_size': Knob(default=64, low=1, high=64)} or "
+            "{'pre_vote': Choice('on', 'off')}"
+        )
     for name in knobs:
         if not (isinstance(name, str) and name.isidentifier()):
             raise UsageError(f"{name!r:.80} is not a valid knob name: use an identifier, such as batch_size")

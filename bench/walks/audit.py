@@ -12,7 +12,7 @@ from typing import Final
 
 from splitbrain.nemesis.faults.stops import tolerated_absences
 
-from ..checking.runs.outages import outage_limit
+from ..checking.runs.outages import declares_availability, outage_limit
 from ..runner.controllers.stepped import Steps
 from .cluster import NO_MOMENT
 from .driver import Attempt
@@ -41,13 +41,13 @@ def audit(walk: Scope, healing: Healing) -> Steps:
 
 def _need_each_server(walk: Scope, healing: Healing, name: str) -> Attempt:
     """Take away some followers of this group, and then its leader."""
-    cluster = walk.cluster
+    cluster, traffic = walk.cluster, walk.traffic
     group = cluster.groups[name]
     voters = cluster.voters(group)
-    count = tolerated_absences(walk.model.among(dict.fromkeys(group.members, name)), name, len(voters))
+    model = walk.model.among({server: each for each in cluster.groups for server in cluster.groups[each].members})
+    count = tolerated_absences(model, name, len(voters))
     family = next((family for family in ABSENCES if family in group.selected), "")
-    may_fail_over = walk.model.failover or any(walk.traffic.written_without.values())
-    if not (count and family and may_fail_over):
+    if not (count and family):
         return True
     if cluster.degraded:
         yield from healing.restart_degraded()
@@ -55,7 +55,9 @@ def _need_each_server(walk: Scope, healing: Healing, name: str) -> Attempt:
     leader = cluster.leader_of(group)
     followers = [server for server in voters if server != leader]
     for away in (followers[:count], [leader, *followers[count:]][:count]):
-        if not ((yield from healing.await_restarts()) and (yield from _serves_without(walk, healing, away, family))):
+        traffic.begin_step(away)
+        must_serve = declares_availability(model, [name]) or traffic.written_without[traffic.key].issuperset(away)
+        if must_serve and not (yield from _serves_without(walk, healing, away, family)):
             return False
     return True
 
@@ -68,7 +70,8 @@ def _serves_without(walk: Scope, healing: Healing, servers: Sequence[str], famil
         cluster.move, cluster.moment = ABSENCES[family], NO_MOMENT
         cluster.inject(family, ",".join(servers), servers, shape="isolate" if family == "partition" else "")
 
-    walk.traffic.begin_step(servers)
+    if not (yield from healing.await_restarts()):
+        return False
     take_away()
     is_served = yield from walk.traffic.serve(walk.pace.patience)
     if not is_served and (yield from healing.restore_service()) and (yield from healing.await_restarts()):

@@ -24,7 +24,7 @@ from .operations import Operations
 
 NEW_CLIENTS: Final = 0.25
 """The share of requests to Python nodes from a new client. It does not know the leader, so it may reach an old one."""
-MAX_TRIES: Final = 3
+MAX_TRIES, MAX_TRIES_PER_ELECTION = 3, 9
 OTHER_KEYS: Final = 0.25
 """The share of a burst's writes that go to a random key."""
 READS: Final = 0.25
@@ -204,9 +204,10 @@ class Traffic:
         self._acknowledged_key = key
         server = self._moments.responders.get(f"c{update.thread}") or self.home
         is_first = self._served_at < self._cluster.disturbed_at <= call.sent
-        if call.sent >= self._cluster.disturbed_at and self._cluster.absent:
-            self.written_without[key].update(self._cluster.absent)
-        self._has_moved |= server != self.homes.get(key, server) or (is_first and bool(self._cluster.absent))
+        absent = self._cluster.absent
+        if absent and server not in absent and call.sent >= self._cluster.disturbed_at:
+            self.written_without[key].update(absent)
+        self._has_moved |= server != self.homes.get(key, server) or (is_first and bool(absent))
         self.homes[key] = self._moments.leader = server
         self._served_at = max(self._served_at, call.sent)
 
@@ -219,9 +220,11 @@ class Traffic:
 
     def _try_claimant(self, server: str) -> None:
         """An election takes a few rounds. A server that goes on without winning gets no more requests for a while."""
-        recent = [time for time in self._tried_at[server] if time > self._driver.now - self._pace.brief]
-        if len(recent) < MAX_TRIES:
-            self._tried_at[server] = [*recent, self._driver.now]
+        now = self._driver.now
+        earlier = [time for time in self._tried_at[server] if time > max(self._served_at, now - self._pace.election)]
+        recent = [time for time in earlier if time > now - self._pace.brief]
+        if len(recent) < MAX_TRIES and len(earlier) < MAX_TRIES_PER_ELECTION:
+            self._tried_at[server] = [*earlier, now]
             self.read(server)
             self.write(server)
 

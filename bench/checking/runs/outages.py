@@ -12,7 +12,7 @@ The rule must hold for any requests, since shrinking removes them. A request tha
 every remaining server must have had a request after the limit, with the full timeout.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import pairwise
 from typing import Final, NamedTuple
 
@@ -55,6 +55,17 @@ def outage_limit(model: FaultModel) -> int:
     return FAILOVERS_PER_OUTAGE * (model.failover or 0) or model.liveness or 0
 
 
+def declares_availability(model: FaultModel, groups: Iterable[str]) -> bool:
+    """Whether the declaration says that the system serves every key without a minority of these groups.
+
+    Otherwise the absent servers may be the only ones that have a key. Then only a key that the run has written without
+    them must be served.
+    """
+    if all(max_unavailable(model.tolerance(group)) for group in groups):
+        return True
+    return bool(model.failover) and len(model.groups) == 1
+
+
 def missed_progress(run: RunMetrics, contacts: Sequence[str]) -> Liveness | None:
     """Return the first violation. `contacts` has the server of each client thread, or is empty if that is unknown."""
     if run.test.beyond_tolerance or run.finished.summary.lost or not promises_progress(run.system):
@@ -74,7 +85,7 @@ def missed_progress(run: RunMetrics, contacts: Sequence[str]) -> Liveness | None
 
 
 def with_suspect(liveness: Liveness, run: RunMetrics, away: Sequence[str]) -> Liveness:
-    """Name the remaining server that a fault has hit last. In a shrunk run, that fault is a required one."""
+    """Name the remaining server that a fault has hit last. In a shrunk run, it is the one that has not caught up."""
     since = liveness.since or 0
     earlier = [effect for effect in run.effective_faults if effect.stopped is not None and effect.stopped <= since]
     units = {unit.fault.unit: unit for unit in run.finished.summary.units}
@@ -82,7 +93,7 @@ def with_suspect(liveness: Liveness, run: RunMetrics, away: Sequence[str]) -> Li
     for effect in sorted(earlier, key=lambda effect: -(effect.stopped or 0)):
         hit = units[effect.unit].chosen if effect.family == "partition" else effect.targets
         if suspects := [name for name in hit if run.groups.get(name) in groups and name not in away]:
-            note = f"{listed(suspects)} may not have caught up after the {effect.family} fault"
+            note = f"the last earlier fault of a remaining server was the {effect.family} of {listed(suspects)}"
             return replace(liveness, sentence=f"{liveness.sentence}; {note}", notes=(*liveness.notes, note))
     return liveness
 
@@ -154,11 +165,6 @@ def _has_tried_everywhere(
 
 
 def _is_promised(run: RunMetrics, outage: Period, request: Operation) -> bool:
-    """Whether the system must serve without these servers.
-
-    Without a declaration for their group, they may be the only ones that have the key. That is ruled out if the run has
-    written the key without each of them.
-    """
     model = run.system.fault_model.among(run.groups)
     nonvoters = _nonvoters(run, outage.start)
     groups = {run.groups[name] for name in outage.away}
@@ -166,11 +172,7 @@ def _is_promised(run: RunMetrics, outage: Period, request: Operation) -> bool:
         voters = [name for name in run.groups if run.groups[name] == group and name not in nonvoters]
         if not 0 < tolerated_absences(model, group, len(voters)) >= len({*voters}.intersection(outage.away)):
             return False
-    if all(max_unavailable(model.tolerance(group)) for group in groups):
-        return True
-    if model.failover and len({*run.groups.values()}) == 1:
-        return True
-    return _dispensable(run, request).issuperset(outage.away)
+    return declares_availability(model, groups) or _dispensable(run, request).issuperset(outage.away)
 
 
 def _nonvoters(run: RunMetrics, time: int) -> set[str]:
@@ -181,13 +183,17 @@ def _nonvoters(run: RunMetrics, time: int) -> set[str]:
 
 
 def _dispensable(run: RunMetrics, request: Operation) -> set[str]:
-    """Return the servers without which the request's key has been written."""
+    """Return the servers without which the request's key has been written. An isolated one may still serve clients."""
+    finished = run.finished
+    asked = finished.runtime.servers.asked if finished.runtime.servers else {}
     writes = [op for op in run.operations if op.key == request.key and op.f not in READS and op.outcome == "ok"]
     servers: set[str] = set()
-    for effect in run.finished.effects:
-        start, end = effect.started or 0, run.finished.summary.undone_at.get(effect.unit, 0)
-        if any(start < op.invoked and (op.completed or 0) < end for op in writes):
-            servers.update(_taken_by(run, effect))
+    for effect in finished.effects:
+        start, end = effect.started or 0, finished.summary.undone_at.get(effect.unit, 0)
+        during = [op for op in writes if start < op.invoked and (op.completed or 0) < end]
+        away = _taken_by(run, effect) if during else ()
+        if effect.family != "partition" or any(asked.get(op.index) not in (None, *away) for op in during):
+            servers.update(away)
     return servers
 
 

@@ -44,9 +44,14 @@ _FILE_ERRORS: Final = (FileNotFoundError, FileExistsError, PermissionError, IsAD
 
 
 class _Outcome(NamedTuple):
-    kind: Literal["ok", "refused", "unknown"]
+    kind: Literal["ok", "refused", "unknown", "assertion failed"]
     reason: str = ""
     has_timed_out: bool = False
+
+    @property
+    def is_final(self) -> bool:
+        """Whether a step that is retried has had its effect."""
+        return self.kind in ("ok", "assertion failed")
 
     def __str__(self) -> str:
         return f"{self.kind} ({self.reason})" if self.reason else self.kind
@@ -196,6 +201,8 @@ class AdminCalls:
 
     def _obstacle(self, call: _Call) -> str:
         """Return why the call must not begin now, or ""."""
+        if self._has_removed_partner(call):
+            return f"{call.other} is being removed"
         for undo in self._undos.values():  # It could overtake this call, or the reverse.
             is_related = undo.call.server is call.server or bool(call.key or call.other)
             if undo.call.operation == call.operation and is_related and not undo.is_done:
@@ -206,6 +213,10 @@ class AdminCalls:
                 if has_done and not earlier.is_finished and earlier.effect is not call.effect:
                     return f"the previous {earlier.operation} has not finished yet"
         return ""
+
+    def _has_removed_partner(self, call: _Call) -> bool:
+        """The call could add the second server again just before the fault `members` deletes its data."""
+        return bool(call.other) and self._servers[call.other].is_removed
 
     def _unanswered_calls(self) -> list[_Call]:
         """The calls that have timed out, unless their server has responded to the same operation since."""
@@ -230,7 +241,7 @@ class AdminCalls:
         outcome = self._attempt(call, "step", timeout)
         effect = call.effect
         with self._lock:  # A fault's calls on several servers share its effect.
-            effect.count += outcome.kind == "ok"
+            effect.count += outcome.is_final
             effect.detail += f": {outcome}" if len(effect.targets) == 1 else f"; {call.server.name}: {outcome}"
         call.outcome = outcome
         if call.has_succeeded and self._operations[call.operation].done is not None:
@@ -244,7 +255,7 @@ class AdminCalls:
         while not (self._stops_retrying or self._errors):
             if call.server.up and not call.server.blocked:
                 call.progress = self._attempt(call, "done", self._timeout)
-                if call.progress.kind == "ok":
+                if call.progress.is_final:
                     call.is_finished = True
                     return
             self._clock.sleep(pause)
@@ -259,10 +270,10 @@ class AdminCalls:
     def _retry(self, undo: _Undo) -> None:
         server = undo.call.server
         while not self._stops_retrying:
-            if server.up and not server.blocked and undo.call.is_finished:
+            if server.up and not server.blocked and undo.call.is_finished and not self._has_removed_partner(undo.call):
                 start_count = server.start_count
                 undo.outcome = self._attempt(undo.call, "undo", self._timeout)
-                if undo.outcome.kind == "ok" or undo.is_precaution:
+                if undo.outcome.is_final or undo.is_precaution:
                     undo.done_in_start = start_count
                     return
             self._clock.sleep(RETRY_DELAY_SECONDS)
@@ -295,7 +306,7 @@ class AdminCalls:
             return _Outcome("unknown", self._one_line(str(error)), has_timed_out)
         if failed_assertion:
             self._record_assertion(call, self._one_line(failed_assertion))
-        return _Outcome("ok", failed_assertion and "an assertion failed")
+        return _Outcome("assertion failed" if failed_assertion else "ok")
 
     def _record_assertion(self, call: _Call, sentence: str) -> None:
         name = f"admin {call.operation}"

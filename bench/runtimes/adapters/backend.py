@@ -113,7 +113,7 @@ class Backend(ABC):
         """The `Simulator` fault primitive, if this backend has one."""
         return None
 
-    def begin(self, injector: FaultInjector, count_operations: Callable[[], int]) -> None:  # noqa: B027
+    def begin(self, injector: FaultInjector, count_successes: Callable[[], int]) -> None:  # noqa: B027
         """Start reporting trigger events in the servers to the injector. Called once the servers are set up."""
 
     def listen(self, moments: Moments, on_moment: Callable[[], None]) -> None:

@@ -50,7 +50,7 @@ class Inbox:
         self._servers = servers
         self.keys: set[str] = set()
         """The keys of all operations so far."""
-        self.invoked_count = 0
+        self.success_count = 0
         self.key_in_use = ""
         """The key of the latest operation."""
         self._timers = timers
@@ -64,7 +64,6 @@ class Inbox:
 
     def record_invocation(self, client: Client, op: Invocation) -> None:
         """Record that a client has started an operation."""
-        self.invoked_count += 1
         start_counts = {name: server.start_count for name, server in self._servers.items()}
         self._pending_operations[op.operation] = client, op, start_counts
         if op.key is not None:
@@ -113,6 +112,7 @@ class Inbox:
         event = without_incomplete_read(event, self._servers, start_counts)
         self._reports.append(event)
         is_ok = event.outcome == "ok"
+        self.success_count += is_ok
         if not is_ok and event.error:
             self.last_change = self._timers.now
         if self._served is not None:

@@ -519,7 +519,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             self._startup_crash = error
             self._crashes.has_crashed = True
         self._clients = [self._new_client(name) for name in self._contacts]
-        self._backend.begin(self._injector, lambda: self._inbox.invoked_count)
+        self._backend.begin(self._injector, lambda: self._inbox.success_count)
         self.first_start = self._clock.now
         self._clock.origin += self._clock.now
         if self._restarts:

@@ -5,7 +5,7 @@ import sys
 
 from splitbrain import Admin, Group, Lines, store
 
-FLAWS = ("none", "stuck", "late-2", "late-5", "livelock", "never-settles", "hangs", "nonvoter")
+FLAWS = ("none", "stuck", "late-2", "late-5", "livelock", "never-settles", "hangs", "nonvoter", "unreplicated")
 
 
 def declare(join="", failover="1s", **settings):

@@ -6,6 +6,7 @@ Flaws:
     livelock        a server that has restarted asks for a snapshot without end, and its peers serve nobody meanwhile
     never-settles   a move is accepted, and never ends
     hangs           COMPACT gets no response once the server has restarted
+    unreplicated    no flaw: each key belongs to one server, and the others reject it
     nonvoter        no flaw: the last server does not vote
 """
 
@@ -18,7 +19,7 @@ from pathlib import Path
 
 flaw, group, own, addresses, *flags = sys.argv[1:]
 servers = addresses.split(",")
-voters = servers[:-1] if flaw == "nonvoter" else servers
+voters = {"nonvoter": servers[:-1], "unreplicated": [own]}.get(flaw, servers)
 has_restarted = Path("log").exists()
 sys.stderr.write(" ".join(["started", "with data" if has_restarted else "empty", *flags]) + "\n")
 log = open("log", "a+")  # noqa: SIM115
@@ -80,6 +81,8 @@ def accept(key, version):
 async def respond(words):
     global settles_at, busy_until
     match words:
+        case ["SET" | "GET", key, *_] if flaw == "unreplicated" and servers[ord(key[-1]) % len(servers)] != own:
+            return "MOVED"
         case ["SET" | "GET", *arguments]:
             return await access(*arguments)
         case ["OFFER", key, version]:

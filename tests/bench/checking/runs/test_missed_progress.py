@@ -73,8 +73,16 @@ def test_the_audit_of_a_walk_needs_a_replica_that_has_restarted(flaw, system):
     result = run_store(flaw, system, clients=9, keys=1, faults="kill,pause", plan=plan)
     assert result.record.liveness.is_violated == (flaw == "stuck")
     if flaw == "stuck":
-        assert result.record.liveness.notes == ("n2 may not have caught up after the kill fault",)
+        assert result.record.liveness.notes == ("the last earlier fault of a remaining server was the kill of n2",)
         assert has_same_failure(result, run(recordings(result)[-1], diagnose=False))
+
+
+def test_a_write_at_an_isolated_server_does_not_show_that_others_have_its_key():
+    schedule = [outage("partition", at="100ms", lasts="500ms", shape="isolate"), outage(at="7s", lasts="9s")]
+    result = run_store("unreplicated", "undeclared", schedule=schedule, keys=1, time="16s", timeout="700ms")
+    assert any(op.f == "write" and op.outcome == "ok" for op in result.history if 0 < op.invoked < SECOND)
+    assert longest_wait(result) > 8
+    assert not result.record.liveness.is_violated
 
 
 @pytest.mark.parametrize(("flaw", "grade"), [("none", "valid"), ("stuck", "invalid")])
