@@ -93,7 +93,7 @@ def with_suspect(liveness: Liveness, run: RunMetrics, away: Sequence[str]) -> Li
     for effect in sorted(earlier, key=lambda effect: -(effect.stopped or 0)):
         hit = units[effect.unit].chosen if effect.family == "partition" else effect.targets
         if suspects := [name for name in hit if run.groups.get(name) in groups and name not in away]:
-            note = f"the last earlier fault of a remaining server was the {effect.family} of {listed(suspects)}"
+            note = f"the last earlier fault of the remaining servers ({effect.family}) hit {listed(suspects)}"
             return replace(liveness, sentence=f"{liveness.sentence}; {note}", notes=(*liveness.notes, note))
     return liveness
 

@@ -73,7 +73,7 @@ def test_the_audit_of_a_walk_needs_a_replica_that_has_restarted(flaw, system):
     result = run_store(flaw, system, clients=9, keys=1, faults="kill,pause", plan=plan)
     assert result.record.liveness.is_violated == (flaw == "stuck")
     if flaw == "stuck":
-        assert result.record.liveness.notes == ("the last earlier fault of a remaining server was the kill of n2",)
+        assert result.record.liveness.notes == ("the last earlier fault of the remaining servers (kill) hit n2",)
         assert has_same_failure(result, run(recordings(result)[-1], diagnose=False))
 
 
