@@ -68,7 +68,8 @@ class _Call:
     other: str
     outcome: _Outcome | None = None
     progress: _Outcome | None = None
-    """The last outcome of its `done` step."""
+    polled_at: int = 0
+    """The last outcome of its `done` step, and when that poll began."""
     is_finished: bool = False
 
     @property
@@ -135,7 +136,7 @@ class AdminCalls:
     def begin(self, operation: str, name: str, other: str, effect: Effect) -> None:
         takes_key = takes(self._operations[operation], "key")
         call = _Call(operation, self._servers[name], effect, self._key_in_use() if takes_key else "", other)
-        if obstacle := "no key is in use yet" if takes_key and not call.key else self._obstacle(call):
+        if obstacle := self._obstacle(call):
             effect.downgraded = obstacle
             return
         if takes_key and name == effect.targets[0]:
@@ -201,6 +202,8 @@ class AdminCalls:
 
     def _obstacle(self, call: _Call) -> str:
         """Return why the call must not begin now, or ""."""
+        if takes(self._operations[call.operation], "key") and not call.key:
+            return "no key is in use yet"
         if self._has_removed_partner(call):
             return f"{call.other} is being removed"
         for undo in self._undos.values():  # It could overtake this call, or the reverse.
@@ -227,7 +230,9 @@ class AdminCalls:
         return [call for call in self._calls if call.has_succeeded and not call.is_finished]
 
     def _is_awaited(self, call: _Call, deadline: int) -> bool:
-        return call.outcome is None or (not call.is_finished and self._clock.now < deadline)
+        """A poll from before the deadline may have waited on a connection that a fault has broken."""
+        needs_poll = not call.is_finished and call.server.up and call.polled_at < deadline
+        return call.outcome is None or needs_poll
 
     def _needs_undo(self, call: _Call) -> bool:
         return self._operations[call.operation].undo is not None and not call.is_refused
@@ -254,9 +259,10 @@ class AdminCalls:
         pause = POLL_INTERVAL_SECONDS
         while not (self._stops_retrying or self._errors):
             if call.server.up and not call.server.blocked:
+                began_at = self._clock.now
                 call.progress = self._attempt(call, "done", self._timeout)
-                if call.progress.is_final:
-                    call.is_finished = True
+                call.is_finished, call.polled_at = call.progress.is_final, began_at
+                if call.is_finished:
                     return
             self._clock.sleep(pause)
             pause = min(2 * pause, RETRY_DELAY_SECONDS)
