@@ -2,11 +2,13 @@
 
 import asyncio
 import pickle
+import sys
 import threading
 import time
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import Enum
 from pathlib import Path
+from types import SimpleNamespace
 
 import numpy as np
 import pandas as pd
@@ -15,8 +17,10 @@ from markupsafe import escape
 from seed_search import first, seeds
 
 import splitbrain
+import splitbrain.systems.raft
 from splitbrain import Budget, History, HistoryError, Operation, Test, UsageError, Validity
 from splitbrain.bench.definition import catalogue
+from splitbrain.bench.definition.arguments import _reference_to
 from splitbrain.checkers.models import MODELS
 
 CALLS = [("write", "x", 1, None), ("write", "x", 2, None), ("read", "x", None, 1), ("read", "y", None, None)]
@@ -297,3 +301,11 @@ def test_latencies_are_plotted() -> None:
     assert axes.get_xlabel() == "invoked (s)"
     assert "ok" in axes.get_legend_handles_labels()[1]
     pyplot.close(axes.figure)
+
+
+def test_a_system_that_a_script_imports_is_named_by_its_own_module(monkeypatch):
+    """multiprocessing registers the script a second time, as `__mp_main__`."""
+    system = replace(splitbrain.systems.raft.system, name="imported")
+    for name in ("__mp_main__", "its_module"):
+        monkeypatch.setitem(sys.modules, name, SimpleNamespace(imported=system))
+    assert _reference_to(system, "system") == "its_module:imported"

@@ -1,0 +1,3 @@
+module shardedkv
+
+go 1.19
