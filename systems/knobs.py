@@ -53,10 +53,13 @@ class Knob:
 
 @dataclass(frozen=True, init=False)
 class Choice:
-    """A knob whose values are texts, with each of which the system must work. The first is the default.
+    """A knob whose values are texts, with each of which the system must work.
 
     >>> Choice("on", "off").default
     'on'
+
+    Args:
+        values: Two or more texts, as separate arguments. The first is the default.
     """
 
     values: tuple[str, ...]

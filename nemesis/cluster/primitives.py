@@ -192,6 +192,9 @@ class ServerAdmin(Protocol):
     def begin(self, operation: str, name: str, other: str, effect: Effect) -> None:
         """Call an operation on a server in the background, and add its outcome to the effect."""
 
+    def may_have_changed_members(self) -> bool:
+        """Return whether an operation with a second server has yet to be undone."""
+
     def is_pending(self, unit: int) -> bool: ...
     def end(self, unit: int) -> None:
         """Start the undo steps of this fault, if it has any."""

@@ -10,6 +10,7 @@ import splitbrain
 NAMES = [
     "ANY",
     "Adapter",
+    "Admin",
     "Aim",
     "Broken",
     "Budget",
@@ -17,6 +18,7 @@ NAMES = [
     "Calls",
     "Check",
     "Checker",
+    "Choice",
     "ClientNode",
     "CombinedStep",
     "Command",

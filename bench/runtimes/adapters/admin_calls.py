@@ -148,6 +148,10 @@ class AdminCalls:
         is_running = any(not call.is_finished for call in self._calls)
         return is_running or bool(self._unanswered_calls() or self._unfinished_undos())
 
+    def may_have_changed_members(self) -> bool:
+        is_active = any(call.other and self._needs_undo(call) and call.effect.stopped is None for call in self._calls)
+        return is_active or any(undo.call.other and not undo.is_done for undo in self._undos.values())
+
     def is_pending(self, unit: int) -> bool:
         return any(call.effect.unit == unit and call.outcome is None for call in self._calls)
 
@@ -204,8 +208,8 @@ class AdminCalls:
         """Return why the call must not begin now, or ""."""
         if takes(self._operations[call.operation], "key") and not call.key:
             return "no key is in use yet"
-        if self._has_removed_partner(call):
-            return f"{call.other} is being removed"
+        if self._meets_member_change(call):
+            return "a membership change is in progress"
         for undo in self._undos.values():  # It could overtake this call, or the reverse.
             is_related = undo.call.server is call.server or bool(call.key or call.other)
             if undo.call.operation == call.operation and is_related and not undo.is_done:
@@ -217,9 +221,9 @@ class AdminCalls:
                     return f"the previous {earlier.operation} has not finished yet"
         return ""
 
-    def _has_removed_partner(self, call: _Call) -> bool:
-        """The call could add the second server again just before the fault `members` deletes its data."""
-        return bool(call.other) and self._servers[call.other].is_removed
+    def _meets_member_change(self, call: _Call) -> bool:
+        """Together they could leave a single voter, or add a server again just before it loses its data."""
+        return bool(call.other) and any(server.is_removed or server.joining for server in self._servers.values())
 
     def _unanswered_calls(self) -> list[_Call]:
         """The calls that have timed out, unless their server has responded to the same operation since."""
@@ -276,7 +280,7 @@ class AdminCalls:
     def _retry(self, undo: _Undo) -> None:
         server = undo.call.server
         while not self._stops_retrying:
-            if server.up and not server.blocked and undo.call.is_finished and not self._has_removed_partner(undo.call):
+            if server.up and not server.blocked and undo.call.is_finished and not self._meets_member_change(undo.call):
                 start_count = server.start_count
                 undo.outcome = self._attempt(undo.call, "undo", self._timeout)
                 if undo.outcome.is_final or undo.is_precaution:

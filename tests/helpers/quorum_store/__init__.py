@@ -40,9 +40,9 @@ def verify(site, key, other):
     assert other.name == site.name, f"{other.name} lacks {key}"
 
 
-system = declare(admin={"compact": "COMPACT", "drop": ("REMOVE {other.name}", "ADD {other.name}")})
+system = declare(admin={"compact": "COMPACT"})
 undeclared = declare(failover=None)
-with_members = declare(join="--joins")
+with_members = declare(join="--joins", admin={"drop": ("REMOVE {other.name}", "ADD {other.name}")})
 with_assertion = declare(admin={"verify": verify})
 coordinated = declare(
     groups={"coordinator": Group(1, clients=False), "replica": Group(3)},

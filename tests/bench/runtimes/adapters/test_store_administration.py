@@ -79,6 +79,14 @@ def test_a_member_leaves_and_joins_through_the_leader():
     assert result.grade == "valid"
 
 
+@pytest.mark.parametrize(("removal_at", "refused"), [("900ms", "admin"), ("1100ms", "members")])
+def test_a_membership_change_never_overlaps_an_operation_with_a_second_server(removal_at, refused):
+    removal = Fault(family="members", on="n1", at=removal_at, lasts="500ms")
+    drop = Fault(family="admin", type="drop", on="n2 > n3", at="1s", lasts="500ms")
+    effects = run_store("with_members", removal, drop).record.effects
+    assert [effect.family for effect in effects if not effect.count] == [refused]
+
+
 def test_a_walk_with_membership_changes_repeats_exactly():
     plan = walk("remove leader, serve", "heal, rest, serve")
     result = run_store("with_members", clients=9, plan=plan, time="30s")
