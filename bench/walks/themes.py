@@ -80,8 +80,9 @@ CATCH_UPS: Final = Theme(
         {"serve": 1, "{leave} leader, serve": 1},
         {"": 2, "{crash} survivor, serve": 0.7},
     ),
+    message_faults={"redeliver": 0.5, "redeliver-often": 0.5},
 )  # fmt: skip
-"""A server returns, and fails while it catches up. Then the majority depends on it."""
+"""A server returns, and fails or gets old snapshots while it catches up. Then the majority depends on it."""
 
 DAMAGED_FILES: Final = Theme(
     share=(0.5, 2),
@@ -202,6 +203,7 @@ RECOVERIES: Final = Theme(
             "requests 2, serve, burst 20": 2,
         },
     ),
+    message_faults={"redeliver": 0.3, "redeliver-often": 0.2},
 )
 """Servers lag, catch up and restart, mostly just after rare code such as a compaction."""
 
