@@ -163,6 +163,7 @@ def test_a_failure_counts_although_its_recording_passes(monkeypatch):
 @pytest.mark.slow
 def test_a_pinned_walk_that_is_refused_is_an_error(monkeypatch):
     _, result = search_run(BROKEN)
+    monkeypatch.setattr("splitbrain.bench.shrinking.step_passes._steps", lambda _: ())  # Pin it at once.
     monkeypatch.setattr("splitbrain.bench.shrinking.step_passes.pinned", lambda test, _: replace(test, workload="?"))
     with pytest.raises(UsageError):
         shrink(result)

@@ -53,7 +53,7 @@ def search(tests, seeds, row_of=passed, runs=None):
 
 def test_a_short_search_of_a_store():
     assert search([etcd()], 8)[0] == [
-        "Tried: walks (210 steps, 2 of 78 pairs), crash-point injection (1 of 2 points), skipped time",
+        "Tried: walks (210 steps, 2 of 83 pairs), crash-point injection (1 of 2 points), skipped time",
         "Not reached: random faults, thread suspension, power failures, large values, 5 servers. "
         "About 6 more runs would reach them (--seeds 14)",
     ]
