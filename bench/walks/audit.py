@@ -29,9 +29,10 @@ def audit(walk: Scope, healing: Healing) -> Steps:
     yield from driver.poll(lambda: not (driver.has_active_faults or moments.is_administering()), 2 * walk.pace.failover)
     if moments.is_administering():
         return
-    for name in cluster.groups if healing.checks_progress else ():
-        if not (yield from _need_each_server(walk, healing, name)):
-            return
+    if healing.checks_progress:
+        for name in cluster.groups:
+            if not (yield from _need_each_server(walk, healing, name)):
+                return
     for group in cluster.groups.values():
         cluster.group = group
         if restarts := [verb for verb in ("power", "restart") if MOVES[verb].is_possible(group, group.selected)]:

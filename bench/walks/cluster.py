@@ -78,8 +78,9 @@ class Cluster:
 
     def voters(self, group: Abilities) -> list[str]:
         """A server that reports no role, because it is down, keeps its last one."""
-        for name in group.members if self._model.foreign else ():
-            self._roles[name] = self._moments.servers[name].believes() or self._roles.get(name, "")
+        if self._model.foreign:
+            for name in group.members:
+                self._roles[name] = self._moments.servers[name].believes() or self._roles.get(name, "")
         return [name for name in group.members if self._roles.get(name) != NONVOTER]
 
     def is_running(self, server: str) -> bool:
