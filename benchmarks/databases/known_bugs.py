@@ -17,7 +17,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import pairwise, product
 from pathlib import Path
-from typing import Any, get_args
+from typing import Any
 
 import click
 from bug_catalogue import KnownBug, benchmark, home_of
@@ -25,9 +25,9 @@ from bug_search import read_attempts, run_once, search
 from bug_table import Score, report, score
 from cpu_time import adopt_orphans
 
+from splitbrain.bench.search.strategies import STRATEGIES
 from splitbrain.errors import SplitbrainError
 from splitbrain.nemesis.search_tuning import MOVE_ORDER
-from splitbrain.reports.metrics.search_cost import RunKind
 
 KNOWN = benchmark()
 SEEDS = (21001, 22001, 23001)
@@ -114,7 +114,7 @@ def bugs_named(names: Sequence[str]) -> list[KnownBug]:
 @click.option(
     "--without",
     multiple=True,
-    type=click.Choice([*get_args(RunKind), *MOVE_ORDER]),
+    type=click.Choice([*STRATEGIES, *MOVE_ORDER]),
     help="Disable a strategy or a crash-point move. Repeatable.",
 )
 @click.option("--report", "only_report", is_flag=True, help="Print the stored results, and run nothing.")

@@ -47,7 +47,7 @@ async def call(host: str, port: int, kind: str, **fields: Any) -> Message:
         return json.loads(await reader.readuntil())
 
 
-class Adapter:
+class Database:
     """Rows and settings. Each method that changes them is one durable transaction."""
 
     def __init__(self, directory: str) -> None:
@@ -89,7 +89,7 @@ class Server:
 
     def __init__(self, name: str, port: int, directory: str) -> None:
         self.name, self.port = name, port
-        self.disk = Adapter(directory)
+        self.disk = Database(directory)
 
     @property
     def announced(self) -> tuple[int, list[str]]:

@@ -8,7 +8,7 @@ import sys
 
 from harness import ext4, killed_before, repeat, run_python
 
-OPEN = "import ladybug, os; database = ladybug.Adapter('db'); execute = ladybug.Connection(database).execute"
+OPEN = "import ladybug, os; database = ladybug.Database('db'); execute = ladybug.Connection(database).execute"
 TABLE = "execute('create node table Item (id int64 primary key, name string)')"
 ADD = "execute('create (:Item {{id: {}, name: \"{}\"}})')".format
 READ = "print(execute('match (item:Item) return item.id, item.name order by item.id').get_all(), flush=True)"
