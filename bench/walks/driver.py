@@ -38,6 +38,10 @@ class Call:
     sent: int
     is_over: bool = False
     has_succeeded: bool = False
+    is_meant_to_read: bool = False
+    """A workload without reads of single keys may write instead. That must not count as a move of the key, because
+    each move causes reads at the other servers, and they would never end.
+    """
 
 
 class Clients:

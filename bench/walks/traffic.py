@@ -105,7 +105,10 @@ class Traffic:
 
     def read(self, server: str, *, follows: bool = False, key: Value = None) -> Call | None:
         """By default, read the key of the last acknowledged write, which a server that is behind lacks."""
-        return self._send(self._operations.read(self._acknowledged_key if key is None else key), server, follows)
+        call = self._send(self._operations.read(self._acknowledged_key if key is None else key), server, follows)
+        if call is not None:
+            call.is_meant_to_read = True
+        return call
 
     def mixed(self, server: str, key: Value = None) -> Call | None:
         if self._calls.reconfigure is not None and self._random.random() < RECONFIGURATIONS:
@@ -197,7 +200,7 @@ class Traffic:
         if not call.has_succeeded or update.completion is None:
             return
         self._successes += 1
-        if self._operations.is_read(call.request):
+        if call.is_meant_to_read or self._operations.is_read(call.request):
             return
         key = call.request.key if call.request.key in self.keys else self.key
         self._pace.latencies.append(update.completion.time - call.sent)

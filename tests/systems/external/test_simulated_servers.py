@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from walks import walk
 
 from splitbrain import Fault, run
 from splitbrain.reports.model.failure import failure_of
@@ -41,6 +42,14 @@ def test_an_isolated_leader_of_etcd_gives_only_serializable_reads(reads: str, gr
     given = {**SHORT, "time": "5s", "timeout": "300ms", "options": {"reads": reads}}
     result = run("etcd", schedule=[ISOLATION], **given)
     assert result.grade == grade, result.record.sentence
+
+
+def test_a_walk_does_not_react_to_its_own_reactions(installed: Installed) -> None:
+    """Any member acknowledges an addition. The workload has no read of a key, so the reactions are additions too."""
+    installed("etcd")
+    result = run("etcd", workload="set", mode="simulated", seed=1, plan=walk("write follower, write leader, rest"))
+    assert result.grade == "valid"
+    assert len(result.timing.walk.requests) < 30
 
 
 @pytest.mark.long
