@@ -15,6 +15,7 @@ from itertools import cycle
 from random import Random
 from typing import Final
 
+from splitbrain.checkers.checker import model_in
 from splitbrain.nemesis.injection.moments import Moments
 from splitbrain.nemesis.search_tuning import DOWNTIME_NS, INSTANT_NS
 from splitbrain.nemesis.walk_steps import WalkStep
@@ -57,7 +58,8 @@ class Walker(Driver):
             pace.max_wait = max(pace.max_wait, test.timeout)
         operations = Operations(calls, reads_of(workload, calls), random)
         clients = Clients(lambda call, update: traffic.update(call, update))
-        closing = _closing_requests(test, system, calls, operations, contacts)
+        has_closing = _can_list_recovery(workload, calls)
+        closing = _closing_requests(test, system, calls, operations, contacts) if has_closing else []
         super().__init__(test, first_unit, pace.max_wait, clients, closing)
 
         self.moments = Moments(random)
@@ -149,17 +151,25 @@ class Walker(Driver):
         return True
 
 
+def _can_list_recovery(workload: Workload, calls: Calls) -> bool:
+    """Whether one list of concurrent requests can end the run. Otherwise it has the usual phases, and no recording.
+
+    A model accepts a write at any time, but another checker may expect the final reads to include every write.
+    """
+    if not isinstance(calls.final, tuple):  # They depend on responses.
+        return False
+    return not calls.final or all(map(model_in, workload.checkers))
+
+
 def _closing_requests(
     test: Test, system: System, calls: Calls, operations: Operations, contacts: Sequence[str]
 ) -> list[Request]:
     """Return the final requests, then a write to each key, and a probe of each kind. The servers take turns.
 
-    A recording must list them, because their values depend on the earlier requests. If the final requests depend on
-    responses, there are none: such a walk has the usual recovery, and is stored as its steps.
+    A recording must list them, because their values depend on the earlier requests.
     """
     calls = with_spare_key(calls, test, system)
-    if not isinstance(calls.final, tuple):
-        return []
+    assert isinstance(calls.final, tuple)
     threads = [contacts.index(server) for server in dict.fromkeys(contacts)]
     thread_of = dict(zip(operations.keys, cycle(threads)))  # One client reads a key before it overwrites it.
     written_keys = [] if compares_replicas(system) else operations.keys  # A write would repair a diverged replica.

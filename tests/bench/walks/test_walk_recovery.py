@@ -39,6 +39,14 @@ def test_every_client_is_served_after_a_walk():
     assert served == {"c0", "c1", "c2", "c3", "c4"}
 
 
+@pytest.mark.parametrize("system", ["counters", "broadcast"])
+def test_the_final_reads_follow_all_writes_if_the_checker_has_no_model(system):
+    result = run(system, seed=1, plan=walk("isolate follower, requests 3, rest"))
+    assert result.grade == "valid"
+    last_write = max(op.completed for op in result.history if op.f == "add")
+    assert all(op.invoked > last_write for op in result.history if op.f == "read" and op.input)
+
+
 def test_a_walk_waits_for_service_as_long_as_the_liveness_check():
     result = run(hasty, servers=3, plan=walk("isolate follower, serve", *["heal, restart all, serve"] * 3))
     assert (result.grade, len(result.timing.walk.step_starts)) == ("valid", 4)
