@@ -15,7 +15,6 @@ from itertools import cycle
 from random import Random
 from typing import Final
 
-from splitbrain.checkers.checker import model_in
 from splitbrain.nemesis.injection.moments import Moments
 from splitbrain.nemesis.search_tuning import DOWNTIME_NS, INSTANT_NS
 from splitbrain.nemesis.walk_steps import WalkStep
@@ -23,6 +22,7 @@ from splitbrain.systems.admin import operations_of
 from splitbrain.systems.system import System
 from splitbrain.systems.traits import clients_choose_server, promises_progress
 
+from ..definition.catalogue import is_users
 from ..definition.generators import Request
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload
@@ -58,8 +58,7 @@ class Walker(Driver):
             pace.max_wait = max(pace.max_wait, test.timeout)
         operations = Operations(calls, reads_of(workload, calls), random)
         clients = Clients(lambda call, update: traffic.update(call, update))
-        has_closing = _can_list_recovery(workload, calls)
-        closing = _closing_requests(test, system, calls, operations, contacts) if has_closing else []
+        closing = _closing_requests(test, system, calls, operations, contacts)
         super().__init__(test, first_unit, pace.max_wait, clients, closing)
 
         self.moments = Moments(random)
@@ -151,23 +150,18 @@ class Walker(Driver):
         return True
 
 
-def _can_list_recovery(workload: Workload, calls: Calls) -> bool:
-    """Whether one list of concurrent requests can end the run. Otherwise it has the usual phases, and no recording.
-
-    A model accepts a write at any time, but another checker may expect the final reads to include every write.
-    """
-    if not isinstance(calls.final, tuple):  # They depend on responses.
-        return False
-    return not calls.final or all(map(model_in, workload.checkers))
-
-
 def _closing_requests(
     test: Test, system: System, calls: Calls, operations: Operations, contacts: Sequence[str]
 ) -> list[Request]:
     """Return the final requests, then a write to each key, and a probe of each kind. The servers take turns.
 
-    A recording must list them, because their values depend on the earlier requests.
+    A recording must list them, because their values depend on the earlier requests. They run concurrently, and a
+    failed one is repeated unchanged, which is fair only in the bundled workloads that read and write single keys.
+    A queue's drain must come last, and a bank may refuse one transfer forever. Such workloads get no list: their walks
+    have the usual recovery, and are stored as their steps.
     """
+    if not operations.keys or is_users(test.workload):
+        return []
     calls = with_spare_key(calls, test, system)
     assert isinstance(calls.final, tuple)
     threads = [contacts.index(server) for server in dict.fromkeys(contacts)]
@@ -181,5 +175,5 @@ def _closing_requests(
     ]
     # The liveness check requires that every client is served.
     idle_threads = sorted({*range(test.clients)}.difference(request.thread for request in closing))
-    probes = cycle(operations.reads.values()) if operations.reads else (probe() for probe in cycle(calls.probes))
-    return closing + [replace(probe, thread=thread) for thread, probe in zip(idle_threads, probes, strict=False)]
+    reads = cycle(operations.reads.values())
+    return closing + [replace(read, thread=thread) for thread, read in zip(idle_threads, reads, strict=False)]

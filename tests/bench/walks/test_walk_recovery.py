@@ -40,11 +40,20 @@ def test_every_client_is_served_after_a_walk():
 
 
 @pytest.mark.parametrize("system", ["counters", "broadcast"])
-def test_the_final_reads_follow_all_writes_if_the_checker_has_no_model(system):
+def test_the_final_reads_of_a_converging_system_follow_all_writes(system):
     result = run(system, seed=1, plan=walk("isolate follower, requests 3, rest"))
     assert result.grade == "valid"
     last_write = max(op.completed for op in result.history if op.f == "add")
     assert all(op.invoked > last_write for op in result.history if op.f == "read" and op.input)
+
+
+@pytest.mark.slow
+def test_a_transfer_that_a_bank_refuses_is_no_liveness_failure():
+    results = [run("two_phase_commit", seed=seed, plan=walk(*["burst 30"] * 10)) for seed in range(20)]
+    assert [result.record.sentence for result in results if not result.record.liveness.met] == []
+    assert any(
+        op.outcome == "fail" and op.invoked > result.record.healed_at for result in results for op in result.history
+    )
 
 
 def test_a_walk_waits_for_service_as_long_as_the_liveness_check():
