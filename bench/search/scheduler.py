@@ -24,6 +24,7 @@ from splitbrain.nemesis import search_tuning
 from splitbrain.nemesis.faults.fault_type import SWARM
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.search_cost import RunKind, SearchCost
+from splitbrain.support.units import SECOND
 
 from ..definition.test import Test
 from ..runner.preparation import resolve
@@ -175,11 +176,18 @@ class Scheduler:
 
     def _next_strategy(self) -> RunKind:
         while self._untried:
-            kind = self._untried.pop(0)
+            kind = self._next_untried()
+            self._untried.remove(kind)
             if not self._is_skipped(kind):
                 return kind
             self._turns[kind] += 1
         return self._ledger.next_strategy({kind: len(runs) for kind, runs in self._runs.items()})
+
+    def _next_untried(self) -> RunKind:
+        """Servers that start slowly get long walks. These take turns with the other first runs, which cost far less."""
+        follows_long_walk = self._ledger.first_start >= SECOND and self._variants[-1].kind == "walk"
+        others = [kind for kind in self._untried if kind != "walk"]
+        return others[0] if follows_long_walk and others else self._untried[0]
 
     def _is_skipped(self, kind: RunKind) -> bool:
         """Whether a first run is needless: its strategy is unsuitable, or random faults have replaced another."""

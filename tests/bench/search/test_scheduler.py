@@ -18,6 +18,7 @@ from splitbrain.bench.campaign.output.terminal import totals
 from splitbrain.bench.runner.preparation import plan_of
 from splitbrain.bench.search.crash_points.planning import first_aim
 from splitbrain.reports.metrics.crash_points import RunCoverage
+from splitbrain.support.units import SECOND
 
 STORE = "compacting_store:system"
 JOB = Job(test=Test(STORE, mode="simulated"))
@@ -109,6 +110,15 @@ def test_walks_start_first_and_get_most_of_the_work(tmp_path, job):
     jobs = search(tmp_path, job=job)
     assert jobs[0].effort.kind == "walk"
     assert shares(jobs) == pytest.approx([0.09, 0.09, 0.70, 0.13], abs=0.04)
+
+
+@pytest.mark.parametrize(
+    ("first_start", "kinds"),
+    [(SECOND // 2, "walk walk walk walk walk walk walk aimed"), (SECOND, "walk walk walk aimed walk stall walk aimed")],
+)
+def test_long_walks_take_turns_with_the_other_first_runs(tmp_path, first_start, kinds):
+    workers = Workers(sites=lambda job: replace(new_sites(job), first_start=first_start))
+    assert [job.effort.kind for job in search(tmp_path, workers, seeds=8)] == kinds.split()
 
 
 def test_runs_with_random_faults_start_short(tmp_path):
