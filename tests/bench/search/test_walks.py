@@ -80,7 +80,9 @@ def test_a_workload_of_nodes_without_plain_reads_and_writes_gets_no_walks():
 
 def test_servers_that_start_slowly_get_longer_walks():
     def length(first_start):
-        return len([*planned_runs(Test("majority_store:system"), 6, first_start=first_start)][-1].test.plan.steps)
+        planned = planned_runs(Test("majority_store:system"), 6, first_start=first_start)
+        walks = [each.test for each in planned if each.effort.kind == "walk"]
+        return len(walks[-1].plan.steps)
 
     assert [length(time) for time in (0, SECOND, 60 * SECOND)] == [30, 60, 120]
 
