@@ -12,7 +12,9 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from splitbrain.checkers.verdict import Evidence, Validity, Verdict
+from splitbrain.histories.event import NemesisEvent
 from splitbrain.histories.operation import Operation
+from splitbrain.nemesis.family import OPERATIONS
 from splitbrain.nemesis.fault import Effect
 
 from ...events.row_context import RowContext
@@ -21,6 +23,7 @@ from ...model.checked_run import CheckedRun
 from ...model.origin import CRASH, Origin
 from ...model.record import Crash, Finding, Liveness, RunRecord
 from ...model.server_record import ServerRecord
+from ...trace.history_events import nemesis_event
 from ...trace.table_rows import main_events
 
 REDACTED: Final = "(redacted)"
@@ -50,6 +53,7 @@ EVENTS_WITH_SHARED_TEXT: Final = ("invoke", "complete", "timer", "fault", "heal"
 def redacted(run: CheckedRun) -> CheckedRun:
     """Return the run without source code, state, logs, error messages and network payloads."""
     history = run.history.with_operations(map(_shared, run.history.operations)).with_warnings(())
+    run = _without_admin_responses(run)
     return CheckedRun(
         _record(run.record),
         history,
@@ -74,6 +78,27 @@ def _shared[S: Struct](original: S, **redacted_fields: Any) -> S:
     """Copy the `SHARED_FIELDS` of a record. Its other fields get `redacted_fields`, or else their defaults."""
     fields = {name: getattr(original, name) for name in SHARED_FIELDS[type(original)].split()}
     return type(original)(**fields, **redacted_fields)
+
+
+def _without_admin_responses(run: CheckedRun) -> CheckedRun:
+    """An administrative operation's detail quotes the server. The history has it from before the response."""
+    starts = (event for event in run.history.nemesis if event.what == "start" and event.fault in OPERATIONS)
+    start_of = {event.unit: event for event in starts}
+    effects = tuple(
+        replace(effect, detail=start_of[effect.unit].detail or "") if effect.unit in start_of else effect
+        for effect in run.record.effects
+    )
+    trace = run.trace
+    if trace is not None:
+        events = (_without_response(event, start_of.get(event.fault)) for event in trace.events)
+        trace = replace(trace, events=tuple(events))
+    return CheckedRun(replace(run.record, effects=effects), run.history, run.verdicts, run.servers, trace)
+
+
+def _without_response(event: Event, start: NemesisEvent | None) -> Event:
+    if start is None or event.kind not in ("fault", "heal"):
+        return event
+    return replace(event, text=f"{'end of ' if event.kind == 'heal' else ''}{nemesis_event(start).text}")
 
 
 def _record(record: RunRecord) -> RunRecord:
