@@ -26,62 +26,46 @@ nav:
       - tutorial/stores.md
       - tutorial/nodes.md
       - tutorial/server.md
-  - Run a campaign:
-      - Campaigns: how-to/campaigns.md
-      - CI: how-to/ci.md
-      - Multiple machines: how-to/bundles.md
-      - Model checking: how-to/explore.md
-  - Inspect a violation:
-      - Failures: how-to/failures.md
-      - Liveness failures: how-to/liveness.md
-      - Histories: how-to/check.md
-      - Threads and tasks: how-to/threads.md
-      - Transactions: how-to/transactions.md
-      - Troubleshooting: how-to/troubleshooting.md
-  - Plug in a system:
+  - Test your system:
       - Key-value stores: how-to/own-store.md
-      - Client libraries: how-to/client-library.md
-      - Course labs: how-to/course-labs.md
       - Other servers: how-to/own-server.md
-      - Leader-based protocols: how-to/leaders.md
       - Asyncio services: how-to/own-service.md
-      - Applications: how-to/applications.md
+      - Compose applications: how-to/applications.md
       - Maelstrom programs: how-to/maelstrom.md
+      - Course labs: how-to/course-labs.md
       - Databases: how-to/databases.md
       - Running clusters: how-to/your-cluster.md
-      - Your own faults: how-to/own-faults.md
-      - A store with a coordinator: how-to/coordinated-store.md
+  - Search:
+      - Campaigns: how-to/campaigns.md
+      - CI: how-to/ci.md
+      - Model checking: how-to/explore.md
       - Workloads and models: how-to/workloads.md
+  - Debug:
+      - Failures: how-to/failures.md
+      - Troubleshooting: how-to/troubleshooting.md
+  - Check:
+      - Recorded histories: how-to/check.md
+      - Transactions: how-to/transactions.md
+      - Threads and tasks: how-to/threads.md
   - Reference:
       - reference/commands.md
       - reference/campaigns.md
       - reference/faults.md
-      - reference/walks.md
-      - reference/disks.md
       - reference/workloads.md
-      - reference/simulator.md
       - reference/limits.md
       - reference/compatibility.md
-      - reference/reports.md
-      - reference/external-traces.md
       - reference/results.md
-      - reference/logs.md
+      - reference/reports.md
       - reference/json.md
       - reference/models.md
       - reference/histories.md
-      - reference/inference.md
       - reference/sql.md
       - reference/api.md
-      - reference/nodes.md
-      - reference/services.md
-      - reference/knobs.md
       - reference/stores.md
       - reference/adapters.md
-      - reference/applications.md
-      - reference/clusters.md
+      - reference/nodes.md
   - Background:
       - explanation/concepts.md
-      - explanation/coming-from.md
       - explanation/search.md
       - explanation/measured.md
-      - explanation/findings.md
+      - explanation/coming-from.md

@@ -48,12 +48,10 @@ SESSIONS = {
     "explore": Session("docs/how-to/explore.md"),
     "campaigns": Session("docs/how-to/campaigns.md"),
     "failures": Session("docs/how-to/failures.md"),
-    "liveness": Session("docs/how-to/liveness.md"),
     "history": Session("docs/how-to/check.md"),
     "json": Session("docs/reference/json.md"),
     "workloads": Session("docs/reference/workloads.md"),
     "inference": Session("docs/reference/inference.md"),
-    "services": Session("docs/reference/services.md"),
 }
 
 

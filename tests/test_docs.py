@@ -88,9 +88,13 @@ def test_the_documented_campaign_file_loads(tmp_path: Path) -> None:
     assert len(read(tmp_path / "campaign.toml").tests) == 9
 
 
-def test_the_documented_cluster_file_plans_pauses_over_ssh(tmp_path: Path) -> None:
-    (example,) = re.findall(r"```toml\n(.*?)```", (ROOT / "docs/reference/clusters.md").read_text(), flags=re.DOTALL)
-    (file := tmp_path / "staging.toml").write_text(example)
+def test_the_documented_recipe_plans_pauses_over_ssh(tmp_path: Path) -> None:
+    page = (ROOT / "docs/how-to/your-cluster.md").read_text()
+    (recipe,) = re.findall(r'`("ssh .*?")`', page)
+    nodes = "".join(f'n{number} = "db{number}.example:2379"\n' for number in (1, 2, 3))
+    (file := tmp_path / "staging.toml").write_text(
+        f'client = "etcd"\nrecipe = {recipe}\ntarget = "etcd.service"\n[nodes]\n{nodes}'
+    )
     prepared = prepare(splitbrain.Test(system=str(file), seed=1))  # This contacts no server.
     assert {fault.family for fault in prepared.plan.faults} == {"pause"}
     assert prepared.system.servers == 3

@@ -40,7 +40,7 @@ def test_the_nodes_tutorial_builds_the_template(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.long_except("readme", "explore", "liveness", "json", "workloads", "inference", "services")
+@pytest.mark.long_except("readme", "explore", "failures", "json", "workloads", "inference")
 @pytest.mark.sample
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("name", SESSIONS)
@@ -99,11 +99,10 @@ def test_tutorial_transcripts_match_the_text() -> None:
         ("reference/json.md", ("invalid, duplicate append",)),
         ("reference/workloads.md", ("cas x", "write x", "read x")),
         ("reference/inference.md", ("VALID .*1 unknown outcome", "  Read as .*504=info")),
-        ("reference/services.md", ("invalid",)),
-        ("how-to/liveness.md", (".*PutOk ×20 +no change", ".*acks={}", "INVALID  liveness")),
+        ("how-to/failures.md", (".*PutOk ×20 +no change", ".*acks={}", "INVALID  liveness")),
         (
             "how-to/failures.md",
-            (".*partition {s1} / {s2}", ".*dropped Forward", ".*partition {s1} / {vs}", ".*AnswersFirst.replicate"),
+            (".*partition {s1} / {s2}", ".*dropped Forward", ".*partition {s1} / {vs}"),
         ),
     ],
 )

@@ -16,7 +16,7 @@ from asked_service import simulated
 
 from splitbrain import ContractError
 
-MANUAL = (Path(__file__).parents[3] / "docs/reference/services.md").read_text()
+MANUAL = (Path(__file__).parents[3] / "docs/how-to/own-service.md").read_text()
 SIMULATED = {
     "clocks and dates, from 2026 on": "datetime.datetime.now(datetime.UTC).year == 2026",
     "`time.sleep`, which blocks its thread": "round(-time.monotonic() + (time.sleep(3) or time.monotonic())) == 3",

@@ -133,7 +133,7 @@ def test_an_identical_shrink_attempt_in_the_same_shell_does_not_verify_a_run(mon
 @pytest.mark.parametrize("clears_environment", [True, False])
 def test_the_grpc_client_of_the_guide_replays_only_with_a_fixed_environment(clears_environment: bool) -> None:
     pytest.importorskip("grpc")
-    guide = (DOCS / "how-to" / "own-store.md").read_text().partition("## gRPC")[2]
+    guide = (DOCS / "how-to" / "own-server.md").read_text().partition("## Test a client library")[2]
     clerk, declaration, *_ = re.findall(r"```python\n(.*?)```", guide, re.DOTALL)
     declaration = re.sub(r'"\./kvd .*?"', f'"{sys.executable} server.py {{endpoint}}"', declaration)
     Path("kvstore.py").write_text(declaration if clears_environment else declaration.replace("env -i ", ""))

@@ -1,4 +1,4 @@
-"""The failpoint example of docs/how-to/own-faults.md, with the real gofail."""
+"""The failpoint example of docs/how-to/own-server.md, with the real gofail."""
 
 import os
 import re
@@ -12,7 +12,7 @@ from traced import needs_tracer
 
 from splitbrain.bench.exit_codes import INVALID
 
-PAGE = Path(__file__).parents[4] / "docs/how-to/own-faults.md"
+PAGE = Path(__file__).parents[4] / "docs/how-to/own-server.md"
 DEBIAN_PACKAGES = Path("/usr/share/gocode")
 SERVER = """package main
 
@@ -21,6 +21,13 @@ import ("errors"; "io"; "net/http"; "os"; "sync")
 var values sync.Map
 
 func writeFile(key string, value []byte) error { values.Store(key, value); return nil }
+
+func save(key string, value []byte) error {
+	// gofail: var beforeSave string
+	// return errors.New(beforeSave)
+
+	return writeFile(key, value)
+}
 
 func main() {
 	http.ListenAndServe(os.Args[1], http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -50,11 +57,11 @@ SCHEDULE = '[{"family": "admin", "type": "save_fails", "at": "1s", "lasts": "1s"
 )
 @pytest.mark.parametrize(("checks_error", "exit_code"), [("true", 0), ("false", INVALID)])
 def test_a_failpoint_finds_an_ignored_error(tmp_path, checks_error, exit_code):
-    section = PAGE.read_text().partition("## Use failpoints")[2]
-    save, declaration, *_ = re.findall(r"```\w+\n(.*?)```", section, re.DOTALL)
+    section = PAGE.read_text().partition("## Add your own faults")[2]
+    declaration, *_ = re.findall(r"```\w+\n(.*?)```", section, re.DOTALL)
     project = tmp_path / "main"  # gofail names the package after its folder.
     project.mkdir()
-    (project / "main.go").write_text(SERVER.replace("CHECKS_ERROR", checks_error) + save)
+    (project / "main.go").write_text(SERVER.replace("CHECKS_ERROR", checks_error))
     (project / "kv.py").write_text(declaration)
     (project / "faults.json").write_text(SCHEDULE)
     environment = {**os.environ, "GO111MODULE": "off", "GOPATH": str(DEBIAN_PACKAGES)}

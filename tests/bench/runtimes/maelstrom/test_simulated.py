@@ -314,10 +314,9 @@ def test_the_resting_monitor_of_go_wakes_to_interrupt_a_busy_goroutine(tmp_path:
 def test_the_guide_leads_from_a_go_program_to_a_shrunk_failure() -> None:
     require("go")
     guide = (Path(__file__).parents[4] / "docs" / "how-to" / "maelstrom.md").read_text()
-    source, commands = re.findall(r"```(?:go|sh)\n(.*?)```", guide, re.DOTALL)
-    Path("main.go").write_text(source)
-    build, search, *others = map(shlex.split, commands.splitlines())
-    subprocess.run(build, check=True)
+    (commands,) = re.findall(r"```sh\n(.*?)```", guide, re.DOTALL)
+    subprocess.run(["go", "build", "-o", "node", Path(__file__).with_name("broadcast_once.go")], check=True)
+    search, *others = map(shlex.split, commands.splitlines())
     assert [command(words[1:]) for words in ([*search, "--seed", "1", "--time", "10s", "--no-shrink"], *others)] == [
         1,
         1,
