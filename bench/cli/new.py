@@ -87,6 +87,14 @@ KINDS: Final = {
             PYTEST,
         ),
     ),
+    "leader": ProjectKind(
+        "Python nodes that elect a leader",
+        (
+            "splitbrain run elected.py --bug local-reads --faults leaders --until-failure",
+            "splitbrain campaign elected.py --seeds 30",
+            PYTEST,
+        ),
+    ),
     "primary_backup": ProjectKind(
         "an editable copy of the bundled primary-backup store",
         (
