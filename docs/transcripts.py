@@ -44,14 +44,14 @@ SESSIONS = {
     "readme": Session("README.md"),
     "stores": Session("docs/tutorial/stores.md"),
     "nodes": Session("docs/tutorial/nodes.md"),
-    "leaders": Session("docs/how-to/leaders.md"),
+    "leaders": Session("docs/reference/nodes.md"),
     "explore": Session("docs/how-to/explore.md"),
     "campaigns": Session("docs/how-to/campaigns.md"),
     "failures": Session("docs/how-to/failures.md"),
     "history": Session("docs/how-to/check.md"),
     "json": Session("docs/reference/json.md"),
     "workloads": Session("docs/reference/workloads.md"),
-    "inference": Session("docs/reference/inference.md"),
+    "inference": Session("docs/reference/histories.md"),
 }
 
 

@@ -98,7 +98,8 @@ def test_tutorial_transcripts_match_the_text() -> None:
         ("how-to/campaigns.md", (".*paxos: stale read", "3 new", "sharded +lost write")),
         ("reference/json.md", ("invalid, duplicate append",)),
         ("reference/workloads.md", ("cas x", "write x", "read x")),
-        ("reference/inference.md", ("VALID .*1 unknown outcome", "  Read as .*504=info")),
+        ("reference/histories.md", ("VALID .*1 unknown outcome", "  Read as .*504=info", "INCONCLUSIVE .*truncated")),
+        ("reference/nodes.md", ("INVALID  not linearizable",)),
         ("how-to/failures.md", (".*PutOk ×20 +no change", ".*acks={}", "INVALID  liveness")),
         (
             "how-to/failures.md",
