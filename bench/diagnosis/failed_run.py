@@ -70,12 +70,7 @@ class FailedRun:
             execution=execution or Execution(),
             exchanges=run.summary.exchanges,
         )
-        return trace_of_programs(
-            timeline,
-            # The affected links, by fault id.
-            {unit.fault.unit: unit.grudge for unit in run.summary.units},
-            has_compound_operations=self.has_compound_operations,
-        )
+        return trace_of_programs(timeline, has_compound_operations=self.has_compound_operations)
 
     @cached_property
     def _traffic(self) -> Traffic:

@@ -17,6 +17,7 @@ import re
 import shutil
 import subprocess
 import sys
+from collections.abc import Sequence
 from pathlib import Path
 from random import Random
 from statistics import median
@@ -54,7 +55,25 @@ BUGS = (
     Bug("paxos", "failed-install-ignored", 1),
     Bug("paxos", "received-snapshot-not-synced", 1),
     Bug("paxos", "leader-counts-unsynced-entries", 1),
+    Bug("paxos", "append-after-partial-record", 0),
+    Bug("paxos", "chunk-after-restart", 2),
+    Bug("paxos", "deposed-leader-acknowledges", 0),
+    Bug("raft", "commit-beyond-matched-entries", 0),
+    Bug("raft", "failed-transfer-blocks-writes", 1),
+    Bug("raft", "request-ids-not-replicated", 1),
+    Bug("viewstamped", "read-before-replay", 0),
+    Bug("viewstamped", "restart-forgets-promise", 2),
+    Bug("viewstamped", "wall-clock-promise", 2),
+    Bug("sharded", "copy-misses-writes-in-flight", 0),
+    Bug("sharded", "election-ignores-entry-term", 2),
+    Bug("sharded", "failed-open-restored-as-open", 2),
+    Bug("sharded", "fence-lost-at-restart", 3),
+    Bug("sharded", "freeze-not-replicated", 2),
+    Bug("sharded", "late-stream-not-fenced", 0),
+    Bug("sharded", "retry-after-move-applied-twice", 1),
+    Bug("sharded", "truncation-stops-too-early", 2),
 )
+SHARDED_SERVERS = ("coordinator1", "east1", "east2", "east3", "west1", "west2", "west3")
 RANDOM_FAULTS = 12
 RANDOM_FAULT_TYPES = (
     {"family": "kill"},
@@ -90,10 +109,11 @@ def run(bug: Bug, schedule: Schedule, runs: Path) -> subprocess.CompletedProcess
 def noisy_schedule(bug: Bug, runs: Path) -> Schedule:
     stored: Schedule = json.loads((HERE / bug.server / "schedules" / f"{bug.name}.json").read_text())
     # The fault keeps its position, because other faults refer to it.
-    never = {"on": "n1", "at": "1000s"}
+    servers = SHARDED_SERVERS if bug.server == "sharded" else ("n1", "n2", "n3")
+    never = {"on": servers[0], "at": "1000s"}
     without_decisive = [fault | never if fault is stored[bug.decisive] else fault for fault in stored]
     for seed in range(MAX_ATTEMPTS):
-        noise = random_faults(Random(seed), duration_ms(bug))
+        noise = random_faults(Random(seed), servers, duration_ms(bug))
         if run(bug, stored + noise, runs).returncode == 1 and run(bug, without_decisive + noise, runs).returncode == 0:
             return stored + noise
     raise click.ClickException(f"{bug.name}: none of {MAX_ATTEMPTS} schedules needs the decisive fault")
@@ -105,12 +125,12 @@ def duration_ms(bug: Bug) -> int:
     return int(time.removesuffix("ms")) if time.endswith("ms") else 1000 * int(time.removesuffix("s"))
 
 
-def random_faults(random: Random, until_ms: int) -> Schedule:
+def random_faults(random: Random, servers: Sequence[str], until_ms: int) -> Schedule:
     """Return short faults on single servers, which rarely undo the state that the bug's schedule prepares."""
     return [
         random.choice(RANDOM_FAULT_TYPES)
         | {
-            "on": f"n{random.randint(1, 3)}",
+            "on": random.choice(servers),
             "at": f"{random.randrange(until_ms)}ms",
             "lasts": f"{random.randint(10, 60)}ms",
         }

@@ -80,7 +80,7 @@ class LinkFault(FaultType):
 
     def describe_links(self, unit: Unit) -> str:
         fault = unit.fault
-        links = f"on {'all' if fault.on == 'all' else len(unit.grudge)} links"
+        links = f"on {_link_names(unit)}"
         shape = "messages between servers" if fault.shape == "servers" else fault.shape
         message_filter = f" of {' '.join(filter(None, (fault.type, shape)))}" if fault.type or shape else ""
         if fault.bandwidth:
@@ -108,7 +108,7 @@ class Partition(LinkFault):
     primitive = Primitive.CUTS
     groups = (SWARM,)
     optional_fields = ("outage", "reject")
-    blocks_node = blocks_links = withholds_messages = True
+    blocks_node = blocks_links = True
 
     def shape_error(self, shape: str) -> str:
         if shape in SHAPES:
@@ -141,7 +141,7 @@ class LinkHold(LinkFault):
     primitive = Primitive.HOLDS
     groups = ("links",)
     optional_fields = ("rate", "bandwidth")
-    blocks_node = blocks_links = withholds_messages = True
+    blocks_node = blocks_links = True
 
     def refusal(self, model: FaultModel) -> str:
         return "" if model.holds else CANNOT_HOLD
@@ -169,6 +169,13 @@ def describe_cut(links: Grudge) -> str:
     bidirectional = [f"{src}–{dst}" for src, dst in links if src < dst and (dst, src) in links]
     unidirectional = [f"{src} → {dst}" for src, dst in links if (dst, src) not in links]
     return ", ".join((*bidirectional, *unidirectional))
+
+
+def _link_names(unit: Unit) -> str:
+    """Name the links of a packet or message fault, as in `n1 → n2` or `the links of n1`."""
+    if unit.fault.on == "all":
+        return "all links"
+    return describe_cut(unit.grudge) if len(unit.fault.ends) > 1 else f"the links of {' '.join(unit.chosen)}"
 
 
 @lru_cache(64)

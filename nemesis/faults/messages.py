@@ -58,7 +58,6 @@ class MessageLoss(UnreliableDelivery):
     summary = "messages are dropped at random"
     count_labels = ("message lost", "messages lost")
     rate_range = (0.02, 0.5)
-    withholds_messages = True
 
 
 class MessageDuplication(UnreliableDelivery):
@@ -82,7 +81,7 @@ class MessageHold(MessageFault):
     summary = "random messages are held back and delivered when the fault ends"
     count_labels = ("message held back", "messages held back")
     rate_range = (0.005, 0.3)
-    blocks_node = withholds_messages = True
+    blocks_node = True
 
 
 class OldMessages(MessageFault):
@@ -94,7 +93,6 @@ class OldMessages(MessageFault):
     primitive = Primitive.NODE_SIMULATOR
     groups = ()  # planning/demands.py adds it to the default faults.
     optional_fields = ("type", "delay")
-    withholds_messages = True
 
     def is_tolerated(self, tolerance: Tolerance, model: FaultModel) -> bool:
         return tolerance.cut and (model.sockets or not (model.foreign or self.excluding_guarantee(model)))

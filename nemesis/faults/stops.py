@@ -213,7 +213,6 @@ class Termination(Stop):
     end_label = "restart"
     predicate = "was killed"
     kills = True
-    withholds_messages = True
     has_separate_limit = False
     enabled_by: Sequence[tuple[str, float]] = (("kill", 1),)
 

@@ -308,7 +308,8 @@ class FaultInjector:
         """Record the outcome of an administrative operation."""
         effect = self.effects[operation_number(op.operation)]
         effect.count = int(outcome == "ok")
-        effect.detail += f": {' '.join(filter(None, (outcome, error)))}"
+        response = error or ("" if output is None else f"({output!r:.160})")
+        effect.detail += f": {outcome} {response}".rstrip()
 
     def record_client_timeout(self) -> None:
         """Count an operation that a client abandoned as an effect of each active `clients.timeout` fault."""

@@ -4,6 +4,7 @@ A *declared store* is one that the user describes with `splitbrain.store()`. `Ex
 interpreted a response, so the rows reveal a violation that comes from a misread response.
 """
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
 
 from splitbrain.systems.stores.exchange import Exchange
@@ -15,10 +16,10 @@ def response_lines(exchanges: Sequence[Exchange]) -> Iterator[str]:
     if not exchanges:
         return
     yield "Raw responses:"
-    requests = [f"{exchange.server} {quoted(exchange.request)}".lstrip() for exchange in exchanges]
-    width = max(map(len, requests))
-    for request, exchange in zip(requests, exchanges, strict=True):
-        yield f"  {request:{width}} → {response_text(exchange)} ({exchange.meaning})"
+    rows = [(each.operation, f"{each.server} {quoted(each.request)}".lstrip(), _outcome(each)) for each in exchanges]
+    width = max(len(request) for _, request, _ in rows)
+    for (_, request, outcome), count in Counter(rows).items():  # Equal attempts of one operation share a row.
+        yield f"  {request:{width}} → {outcome}{f' ×{count}' if count > 1 else ''}"
 
 
 def without_routine_rejections(exchanges: Sequence[Exchange]) -> list[Exchange]:
@@ -31,3 +32,8 @@ def without_routine_rejections(exchanges: Sequence[Exchange]) -> list[Exchange]:
 def response_text(exchange: Exchange) -> str:
     """Return the status and the quoted text, as in `503 'leader not found'`."""
     return str(Response(exchange.text, exchange.status)) if exchange.has_response else "no response"
+
+
+def _outcome(exchange: Exchange) -> str:
+    named = exchange.named_server and f", names {exchange.named_server}"
+    return f"{response_text(exchange)} ({exchange.meaning}{named})"

@@ -18,7 +18,7 @@ from .applied_commands import applying_line
 from .effects import effects_of, file_text, role_change, shows_disk
 from .message_fields import is_short, message_fields
 from .row_context import RowContext
-from .schema import CLIENT_ERROR, Change, Event, Json, Message, Trace
+from .schema import CLIENT_ERROR, STILL_RUNS, Change, Event, Json, Message, Trace
 from .values import is_word, path_text, text
 
 NEMESIS: Final = "nemesis"
@@ -149,8 +149,11 @@ def _event_cells(event: Event, context: RowContext) -> Cells:
     if event.kind == "timer":
         return _timer_cells(event, context)
     if event.kind in ("log", "event", "crash"):
+        payload = truncate_text(event.text, MAX_PAYLOAD_CHARS)
+        if STILL_RUNS in event.details:
+            return Cells(nodes, "logged failure", payload=payload, note=f"({STILL_RUNS})")
         label = "event:" if event.kind == "event" else event.kind  # Without the colon, it reads as the text's subject.
-        return Cells(nodes, label, payload=truncate_text(event.text, MAX_PAYLOAD_CHARS))
+        return Cells(nodes, label, payload=payload)
     return Cells(nodes, truncate_text(event.text, 2 * MAX_PAYLOAD_CHARS) or event.kind)
 
 

@@ -53,6 +53,8 @@ AFTER_SYNC: Final = "written after the sync"
 PENDING_TIMERS: Final = "pending timers"
 """Labels in `Event.details`: the operation that a client's handler completed, an exception that ended a task, the
 storage keys that a handler's sync does not cover, and the timers of a client whose operation is still open."""
+STILL_RUNS: Final = "still running"
+"""The label in `Event.details` of a `crash` that is only a report in the log."""
 TRACEBACK: Final = "traceback"
 """The label in `Event.details` for the stack of a crash or a blocked call."""
 

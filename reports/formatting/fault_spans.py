@@ -1,9 +1,7 @@
 """The intervals in which faults were active, from the history."""
 
-import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from typing import Final
 
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.nemesis.fault import NO_TARGET, Effect
@@ -12,11 +10,6 @@ lazy from splitbrain.nemesis.family import PERMANENT
 from .labels import fault_name
 from .text import sanitize_text, truncate_text
 from .times import TimeFormat
-
-LOST_CHANGES: Final = re.compile(r" \(unsynced changes of (.*) lost\)$")
-"""Matches the suffix of a kill's detail that lists the files that lost unsynced changes (see `lost_changes`)."""
-DAMAGE: Final = re.compile(r" \(damaged (.*)\)$")
-"""Matches the suffix of a `corruption` fault's detail."""
 
 
 @dataclass(frozen=True)

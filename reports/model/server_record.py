@@ -1,5 +1,6 @@
 """Observations of the servers in a run: which server handled each operation, their roles over time, and their logs."""
 
+import re
 from collections.abc import Iterable
 from typing import Final
 
@@ -9,6 +10,7 @@ from ..events.schema import Node
 
 MAX_EXCERPT_ENTRIES: Final = 700
 """The maximum number of entries in a traffic excerpt."""
+_ADDRESS: Final = re.compile(r"(?<![\w.])(?P<host>\d{1,3}(\.\d{1,3}){3}|localhost)(:\d+)?\b")
 
 
 class RoleSpan(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
@@ -55,6 +57,7 @@ class ServerRecord(msgspec.Struct, frozen=True, kw_only=True):
 
     Attributes:
         groups: The replica group of each server. Releases up to 0.10 did not store it.
+        addresses: The server at each address, such as `10.0.0.1`, or `127.0.0.1:7001` for a port at localhost.
         asked: The server to which each operation was sent, by operation index. If a client may try several servers,
             this is the one whose message completed the operation.
         roles: The reported roles. A server has no span while it is unresponsive.
@@ -67,6 +70,7 @@ class ServerRecord(msgspec.Struct, frozen=True, kw_only=True):
     format: int = 1
     names: tuple[str, ...]
     groups: dict[str, str] = {}
+    addresses: dict[str, str] = {}
     asked: dict[int, str]
     roles: tuple[RoleSpan, ...]
     roles_are_polled: bool = True
@@ -75,6 +79,15 @@ class ServerRecord(msgspec.Struct, frozen=True, kw_only=True):
     excerpt: tuple[Entry, ...] = ()
     """The traffic around the violation, in a run of simulated servers."""
     unconfirmed: tuple[int, ...] = ()
+
+    def with_names(self, text: str) -> str:
+        """Add each server's name to its address, as in `MOVED 10.0.0.2:7000 (shard1)`."""
+
+        def named(address: re.Match[str]) -> str:
+            name = self.addresses.get(address[0]) or self.addresses.get(address["host"])
+            return f"{address[0]} ({name})" if name else address[0]
+
+        return _ADDRESS.sub(named, text)
 
     def nodes(self) -> list[Node]:
         """Return the servers as the lanes of a trace. They have groups only if there are several."""

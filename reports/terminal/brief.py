@@ -128,7 +128,9 @@ def counterexample(record: RunRecord, violation: Violation, width: int) -> list[
 
 def _without_message(row: TableRow, violation: Violation) -> TableRow:
     """The verdict has the message of a crash or a violation, so its row only marks when it happened."""
-    if row.is_failure and row.kind in ("crash", "violation"):
+    if row.is_failure and row.kind == "crash":
+        return replace(row, cells=replace(row.cells, payload=""))
+    if row.is_failure and row.kind == "violation":
         return replace(row, cells=Cells(row.cells.place, violation.label, code=row.cells.code))
     return row
 

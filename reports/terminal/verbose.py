@@ -18,6 +18,7 @@ from ..formatting.times import TimeFormat
 from .line import TONES, Line, Tone
 lazy from ..counterexample.explain import explanations
 lazy from ..counterexample.responses import response_lines, without_routine_rejections
+lazy from ..events.schema import CONTEXT, RELEVANT
 lazy from ..metrics.crash_points import location_label
 lazy from ..metrics.fault_phase import under_faults
 lazy from ..metrics.latency import counts, filled_columns
@@ -127,10 +128,14 @@ def key_event_lines(record: RunRecord, width: int) -> Iterator[Line]:
 
 
 def raw_response_lines(record: RunRecord, *, is_brief: bool = False) -> Iterator[Line]:
-    """Yield a declared store's raw requests and responses for the counterexample's operations."""
-    if record.responses:
-        exchanges = without_routine_rejections(record.responses) if is_brief else record.responses
-        yield from map(Line, response_lines(exchanges))
+    """Yield a declared store's raw requests and responses for the counterexample's operations.
+
+    The counterexample of a string has each of its appends, so only the operations of the key events are kept.
+    """
+    steps = record.story.sentences if record.story else ()
+    operations = {step.operation for step in steps if step.rank <= (RELEVANT if is_brief else CONTEXT)}
+    if exchanges := [each for each in record.responses if each.operation in operations] or record.responses:
+        yield from map(Line, response_lines(without_routine_rejections(exchanges) if is_brief else exchanges))
 
 
 def event_lines(record: RunRecord) -> Iterator[Line]:

@@ -1,19 +1,18 @@
 """Selects the key events that involve several servers: replication, elections, shard handoffs and faults."""
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection
 from itertools import islice
-from typing import Final
 
 from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.cluster.state import PRIMARY_ROLES
 
 from ..events.schema import CONTEXT, ESSENTIAL, IMPORTANT, RELEVANT, Event, Json
 from ..events.values import encode, words_in
+from ..formatting.fault_spans import active
 from ..formatting.operation_values import written
 from .key_reasons import events_of_fault
 from .selection import RECENT_COUNT, Selection, last_of_each, message_type
-
-MAX_FAULTS: Final = 6
+from .shown_faults import NEAREST_FAULTS, shown_faults
 
 
 def select_carriers(selection: Selection, operation: Operation) -> None:
@@ -97,41 +96,12 @@ def select_handoffs(selection: Selection, shard_path: tuple[str, ...]) -> None:
 
 
 def select_faults(selection: Selection, involved: Collection[str]) -> None:
-    """Select the faults that may have caused the top-ranked events, then the last faults on the involved nodes."""
-    top_events = [selection.index.by_id[id] for id, key in selection.reasons.items() if key.rank <= IMPORTANT]
+    moments = [selection.index.by_id[id].time for id, key in selection.reasons.items() if key.rank <= IMPORTANT]
     of_faults = [event for event in selection.events if event.fault is not None or event.kind in ("fault", "heal")]
-    starts = [event for event in of_faults if event.kind == "fault"]
-    faults = [(start, events_of_fault(of_faults, start.fault)) for start in starts]
-
-    linked = [
-        events for start, events in faults if any(_is_linked(selection, event, start, events) for event in top_events)
-    ]
-    for events in linked:
-        selection.add(events, IMPORTANT, "fault")
-
-    # The last faults on the involved nodes. One that ended before all top events is only context.
-    on_involved_nodes = [
-        events for start, events in faults if not start.targets or not {*start.targets}.isdisjoint(involved)
-    ]
-    first_top_id = min(event.id for event in top_events)
-    for age, events in enumerate(reversed(on_involved_nodes[-MAX_FAULTS:])):
-        rank = IMPORTANT if age + len(linked) < 2 else RELEVANT  # Fill up to two important faults.
-        selection.add(events, rank if _end_of(selection, events) >= first_top_id else CONTEXT, "fault")
-
-    for _, events in faults[-RECENT_COUNT:]:
-        selection.add(events, CONTEXT, "fault")
-
-
-def _is_linked(selection: Selection, event: Event, start: Event, fault_events: Sequence[Event]) -> bool:
-    """Return whether the event is part of the fault, or is a message that the fault may have dropped or held."""
-    if event.kind in ("drop", "hold") and start.fault in selection.focus.blocking_faults:
-        return event.node in start.targets and start.id < event.id < _end_of(selection, fault_events)
-    return event.fault == start.fault
-
-
-def _end_of(selection: Selection, fault_events: Sequence[Event]) -> int:
-    """Return the id of the event that ends the fault, or the last id if it is still active."""
-    return fault_events[-1].id if fault_events[-1].kind in ("heal", "start", "resume") else selection.last_id
+    faults = active(selection.focus.faults, 0, selection.events[-1].time)
+    for position, fault in enumerate(shown_faults(faults, selection.focus.effects, moments, involved)):
+        rank = IMPORTANT if position < NEAREST_FAULTS else RELEVANT
+        selection.add(events_of_fault(of_faults, fault.unit), rank, "fault")
 
 
 def _fields(event: Event) -> dict[str, Json]:

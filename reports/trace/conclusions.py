@@ -1,7 +1,6 @@
 """Adds labelled conclusions to a trace, and marks the events that they refer to as key events."""
 
 from collections.abc import Sequence
-from typing import Final
 
 from msgspec.structs import replace
 
@@ -16,9 +15,6 @@ from .fault_fields import faults_field
 from .index import Index
 from .key_reasons import with_key_reasons, with_ranked_faults
 
-MAX_ESSENTIAL_FAULTS: Final = 2
-"""Up to this many required faults are ranked as essential. More would crowd out the other rows."""
-
 
 def with_field(trace: Trace, field: Field) -> Trace:
     return replace(trace, conclusions=replace(trace.conclusions, fields=(*trace.conclusions.fields, field)))
@@ -27,9 +23,7 @@ def with_field(trace: Trace, field: Field) -> Trace:
 def with_required_faults(trace: Trace, effects: Sequence[Effect], label: str = "Required faults") -> Trace:
     """List the faults that the failure depends on, and make their starts and ends key events."""
     units = [effect.unit for effect in effects]
-    trace = with_ranked_faults(
-        trace, units, KeyEventReason("required fault", ESSENTIAL if len(units) <= MAX_ESSENTIAL_FAULTS else IMPORTANT)
-    )
+    trace = with_ranked_faults(trace, units, KeyEventReason("required fault", IMPORTANT))
     conclusions = replace(trace.conclusions, required_faults=(*trace.conclusions.required_faults, *units))
     return with_field(replace(trace, conclusions=conclusions), faults_field(effects, trace.origin, label))
 

@@ -13,9 +13,10 @@ from typing import Final
 from splitbrain.checkers.verdict import Evidence
 from splitbrain.histories.operation import Operation, Value
 from splitbrain.histories.selection import on_key, with_indexes
-from splitbrain.nemesis.family import WITHHOLDING
+from splitbrain.nemesis.fault import Effect
 
 from ..events.values import encode, words_in
+from ..formatting.fault_spans import Span, spans
 from ..formatting.implied_values import expected_base, refused
 from ..formatting.operation_values import written
 from ..formatting.text import format_key, format_value
@@ -50,8 +51,8 @@ class Focus:
     """In a stall, when an operation on the same key last succeeded. The system may have been stuck since then."""
     first_violation: int | None = None
     """When an invariant first broke. That can be long before a client notices."""
-    blocking_faults: frozenset[int] = frozenset()
-    """The ids of the faults that had an effect, and can drop or hold a message."""
+    faults: tuple[Span, ...] = ()
+    effects: tuple[Effect, ...] = ()
 
     @property
     def operations(self) -> tuple[Operation, ...]:
@@ -60,10 +61,11 @@ class Focus:
 
 def focus_of(run: CheckedRun) -> Focus:
     """Return the focus of a run, which must have failed."""
-    blocking = frozenset(effect.unit for effect in run.record.effects if effect.count and effect.family in WITHHOLDING)
+    effects = run.record.effects
+    faults = spans(run.history.nemesis, effects)
     first_violation = min((finding.time for finding in run.record.findings), default=None)
     read = run.violation.suspect_read if run.violation else None
-    return replace(_of_failure(run), suspect_read=read, first_violation=first_violation, blocking_faults=blocking)
+    return replace(_of_failure(run), suspect_read=read, first_violation=first_violation, faults=faults, effects=effects)
 
 
 def expected_writes(run: CheckedRun) -> tuple[Operation, ...]:

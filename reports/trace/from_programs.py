@@ -18,7 +18,7 @@ from .external.observed import ExternalTimeline
 from .external.repeated_messages import repeated_messages
 from .external.undone_changes import suspect_change
 from .external.write_messages import WriteMessages
-from .external.written_values import CutLinks, WrittenValues
+from .external.written_values import WrittenValues
 from .summarize import summarize_trace
 
 EVENT_TYPES: Final = {
@@ -38,18 +38,15 @@ class Explained(NamedTuple):
     excerpt: tuple[Entry, ...] = ()
 
 
-def trace_of_programs(observed: ExternalTimeline, links: CutLinks, *, has_compound_operations: bool) -> Explained:
-    """`links` has the directed links that each fault affects, by fault id."""
-    highlights, trails = _highlights(observed, links, has_compound_operations)
+def trace_of_programs(observed: ExternalTimeline, *, has_compound_operations: bool) -> Explained:
+    highlights, trails = _highlights(observed, has_compound_operations)
     builder = TraceBuilder(observed, highlights)
     trace = builder.trace()
     summary = summarize_trace(trace, EVENT_TYPES if observed.traffic.transfers else {}, MAX_EVENTS)
     return Explained(trace, replace(summary, trails=trails), tuple(builder.excerpt()))
 
 
-def _highlights(
-    observed: ExternalTimeline, links: CutLinks, has_compound_operations: bool
-) -> tuple[Highlights, tuple[ValueFlow, ...]]:
+def _highlights(observed: ExternalTimeline, has_compound_operations: bool) -> tuple[Highlights, tuple[ValueFlow, ...]]:
     """Select the key events. For an invalid result, also trace its values through messages and files."""
     source = observed.failure and observed.failure.source
     culprit = observed.run.culprit
@@ -60,21 +57,18 @@ def _highlights(
     elif culprit is None or not observed.traffic.transfers:
         highlights = Highlights(list(failure_events(observed)))
     else:
-        return _value_highlights(observed, culprit, links)
+        return _value_highlights(observed, culprit)
     return dataclasses.replace(highlights, undone=suspect_change(observed)), ()
 
 
-def _value_highlights(
-    observed: ExternalTimeline, culprit: Operation, links: CutLinks
-) -> tuple[Highlights, tuple[ValueFlow, ...]]:
-    values = WrittenValues(observed, culprit, links)
-    selected = failure_events(observed, set(values.blocking_faults()))
+def _value_highlights(observed: ExternalTimeline, culprit: Operation) -> tuple[Highlights, tuple[ValueFlow, ...]]:
+    values = WrittenValues(observed, culprit)
     # Where each payload contains a value, so that a shortened payload still shows it.
     offsets = dict(sighting for _, sightings in values.followed for sighting in sightings)
     messages = WriteMessages(observed, culprit, values.tracker)
     offsets.update(messages.offsets.items())
     highlights = Highlights(
-        [*selected, *values.selected(), *messages.selected],
+        [*failure_events(observed), *values.selected(), *messages.selected],
         list(values.fields()),
         offsets=offsets,
         notes=messages.notes,

@@ -5,7 +5,7 @@ from typing import Final
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.histories.operation import Operation
 
-from ..events.schema import CLIENT_ERROR, TRACEBACK, Event
+from ..events.schema import CLIENT_ERROR, STILL_RUNS, TRACEBACK, Event
 from ..formatting.labels import fault_name
 from ..formatting.text import encodable, error_of, format_response, is_timed_out, keyed_request, truncate_text
 from ..model.checked_run import CheckedRun
@@ -74,6 +74,8 @@ def finding_event(finding: Finding) -> Event:
 
 def crash_event(crash: Crash) -> Event:
     details = {TRACEBACK: encodable("\n".join(crash.traceback))} if crash.traceback else {}
+    if not crash.is_exit:
+        details[STILL_RUNS] = "yes"
     return Event(id=0, time=crash.time, kind="crash", node=crash.node, text=encodable(crash.sentence), details=details)
 
 

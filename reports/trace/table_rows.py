@@ -1,7 +1,8 @@
 """Turns a trace's key events into rows. The terminal's table, `explain` and the viewer all open with the main rows.
 
 1. Simultaneous events that look alike share a row. For example, a broadcast may become one row for `n1 → n2,n3`.
-2. The best-ranked rows are the *main* rows, which are always shown. The next ones are *minor*, and need `-v`.
+2. The faults and the best-ranked other rows are the *main* rows, which are always shown.
+   The next ones are *minor*, and need `-v`.
 3. The rows are put back into trace order.
 
 Ranks run from ESSENTIAL (0) through IMPORTANT and RELEVANT to CONTEXT (3). A *stall* is a liveness failure.
@@ -24,11 +25,11 @@ from .liveness_events import repetitions
 MIN_ROWS: Final = 8
 """A shorter table is filled up with less important events."""
 MAX_STALL_ROWS: Final = 18
-MAX_VERBOSE_ROWS: Final = 24
+MAX_MINOR_ROWS: Final = 12
 RESERVED_ROWS: Final = 7
-"""The room for IMPORTANT events of external programs, such as faults, however many rows a client's attempts take."""
-MAX_FAULT_ROWS: Final = 4
-"""The limit for faults that are not known to be required. A run that was not shrunk has many of them."""
+"""The room for IMPORTANT events of external programs, however many rows a client's attempts take."""
+COUNTED_FAULT_ROWS: Final = 2
+"""Only this many rows of faults count towards the limits, so that many faults do not displace the other events."""
 
 Group = list[Event]
 """Events that share a row, such as the kills of three servers at the same time."""
@@ -38,7 +39,7 @@ def table_rows(trace: Trace, context: RowContext) -> tuple[TableRow, ...]:
     cells = _cells(trace, context)
     best_first = _ranked_groups(trace, cells)
     main = _main_groups(best_first, trace, context)
-    minor = [group for group in best_first[:MAX_VERBOSE_ROWS] if group not in main]
+    minor = [group for group in best_first if group not in main][:MAX_MINOR_ROWS]
     return tuple(
         TableRow(
             time=group[0].time,
@@ -77,43 +78,33 @@ def _ranked_groups(trace: Trace, cells: dict[int, Cells]) -> list[Group]:
 
 
 def _main_groups(best_first: Sequence[Group], trace: Trace, context: RowContext) -> list[Group]:
-    """Choose the rows of the default output. Essential events and required faults appear even beyond the limit."""
+    """Choose the rows of the default output. Essential events and faults appear even beyond the limit."""
+    faults = [group for group in best_first if _is_fault(group[0]) and _rank(group, trace) < CONTEXT]
+    others = [group for group in best_first if group not in faults]
     chosen: list[Group] = []
     fillers: list[Group] = []  # Shown only to reach `MIN_ROWS`.
-    fault_rows = 0
-    essential_rows = sum(_rank(group, trace) == ESSENTIAL for group in best_first)
-    for group in best_first:
-        event = group[0]
+    essential_rows = sum(_rank(group, trace) == ESSENTIAL for group in others)
+    for group in others:
         rank = _rank(group, trace)
         limit = MAX_STALL_ROWS if context.is_stall and rank <= IMPORTANT else MAX_MAIN_ROWS
         if rank == IMPORTANT and not context.has_state:
             limit = max(limit, essential_rows + RESERVED_ROWS)
-        if rank > ESSENTIAL and (rank > RELEVANT or len(chosen) >= limit):
+        if rank > ESSENTIAL and (rank > RELEVANT or len(chosen) + min(len(faults), COUNTED_FAULT_ROWS) >= limit):
             break
-
-        # Limit the rows of faults that lost or recovered no state, unless the failure requires them.
-        is_bare_fault = (event.fault is not None or event.kind == "heal") and not (event.changes or event.files)
-        if is_bare_fault and rank > ESSENTIAL and event.fault not in trace.conclusions.required_faults:
-            fault_rows += 1
-            if fault_rows > MAX_FAULT_ROWS and context.has_state:
-                continue
-
-        if rank <= IMPORTANT or context.is_stall or _is_notable(event, context):
-            chosen.append(group)
-        else:
-            fillers.append(group)
+        is_main = rank <= IMPORTANT or context.is_stall or _is_notable(group[0], context)
+        (chosen if is_main else fillers).append(group)
     if not context.has_state:
-        fillers += (group for group in best_first if _rank(group, trace) >= CONTEXT)
-    chosen += fillers[: max(0, MIN_ROWS - len(chosen))]
-    required = [
-        group for group in best_first if any(event.fault in trace.conclusions.required_faults for event in group)
-    ]
-    return chosen + [group for group in required if group not in chosen]
+        fillers += (group for group in others if _rank(group, trace) >= CONTEXT)
+    return faults + chosen + fillers[: max(0, MIN_ROWS - len(faults) - len(chosen))]
+
+
+def _is_fault(event: Event) -> bool:
+    return event.kind in ("fault", "heal") or event.fault is not None
 
 
 def _is_notable(event: Event, context: RowContext) -> bool:
     """Return whether a RELEVANT event deserves a main row. Without recorded state, any event may matter."""
-    if not context.has_state or event.fault is not None or event.kind in ("drop", "hold", "heal", "violation", "crash"):
+    if not context.has_state or event.kind in ("drop", "hold", "violation", "crash"):
         return True
     return bool(event.errors or event.previous_role) or shows_disk(event, context)
 

@@ -101,3 +101,29 @@ def interrupted_store(ending):
 dies_of_sigint, exits_on_sigint, cancels_on_sigint, raises_on_sigint = map(
     interrupted_store, ("die", "exit", "cancel", "bug")
 )
+
+
+def scrubbing_store(**declared):
+    return store(
+        f"{PYTHON} maintained/scrubbing_store.py {{address}} {{shard}}",
+        name="scrubbing-store",
+        groups={"shard": Group(2)},
+        port=7000,
+        peer="{address}",
+        client=Lines(
+            write="SET {key} {value}",
+            read="GET {key}",
+            ok="OK",
+            value="VALUE {value}",
+            missing="NONE",
+            not_leader="MOVED",
+        ),
+        admin={"scrub": "SCRUB"},
+        fail_on_log=["ALERT"],
+        failover=0,
+        **declared,
+    )
+
+
+scrubbing = scrubbing_store()
+scrubbing_with_tolerance = scrubbing_store(tolerance=Tolerance(kill=1, power=1, disk_errors=True, clock_jumps=True))

@@ -3,13 +3,13 @@
 It is always complete, because a `Tolerance` with only one field would replace the default, and so turn off all kills.
 """
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import asdict, replace
 from typing import Final
 
 from splitbrain.nemesis.family import FILE_ERRORS, type_of
 from splitbrain.nemesis.fault import Effect, Fault
-from splitbrain.systems.system import System, Tolerance, deployment_of
+from splitbrain.systems.system import FaultModel, System, Tolerance, deployment_of
 from splitbrain.systems.traits import has_verified_declaration
 
 from ...definition import catalogue
@@ -25,10 +25,10 @@ EXCLUSIONS: Final[Sequence[tuple[Sequence[str], str, Mapping[str, object]]]] = (
 """The fault types that systems often do not promise to survive, the most demanding first, and the excluding fields."""
 
 
-def declaration_with(test: Test, **changes: object) -> str:
+def declaration_with(test: Test, only: Collection[str] = (), /, **changes: object) -> str:
     """Return the system's declaration with changed fields, as in `tolerance=Tolerance(kill=1, disk_errors=True)`.
 
-    Of several groups, it lists those that leave such a field undeclared, or else those that would change.
+    Of several groups, it lists `only` these, or those that leave such a field undeclared, or those that would change.
     """
     system = catalogue.system(test.system, test.mode, test.workload, test.options)
     groups = deployment_of(system, test.servers, test.bug, test.options).groups
@@ -37,7 +37,7 @@ def declaration_with(test: Test, **changes: object) -> str:
         return f"tolerance={_call(next(iter(fields.values())), changes)}"
     undeclared = [group for group, each in fields.items() if any(each[name] is None for name in changes)]
     changed = [group for group, each in fields.items() if each | changes != each]
-    return ", ".join(f'"{group}": {_call(fields[group], changes)}' for group in undeclared or changed or fields)
+    return ", ".join(f'"{group}": {_call(fields[group], changes)}' for group in only or undeclared or changed or fields)
 
 
 def enabling_advice(run: RunMetrics, fault: Fault) -> str:
@@ -58,14 +58,22 @@ def enabling_advice(run: RunMetrics, fault: Fault) -> str:
 
 
 def excluding_advice(test: Test, system: System, required: Iterable[Effect]) -> str:
-    """Name the declaration that excludes one of a failure's required faults, or return ""."""
-    families = {effect.family for effect in required if effect.count}
+    """Name the declaration that excludes one of a failure's required faults, unless the user has asked for them."""
     if system.database is None or not _is_editable(test, system):
         return ""
+    model, faults = system.fault_model, [effect for effect in required if effect.count]
+    group_of = deployment_of(system, test.servers, test.bug, test.options).groups
     for excluded, label, changes in EXCLUSIONS:
-        if families.intersection(excluded):
-            return f"If the system does not promise to survive {label}, declare `{declaration_with(test, **changes)}`"
+        targets = (target for effect in faults if effect.family in excluded for target in effect.targets)
+        groups = sorted({group_of[target] for target in targets if target in group_of})
+        if groups := [group for group in groups if _is_undeclared(model, group, changes)]:
+            declaration = declaration_with(test, groups, **changes)
+            return f"If the system does not promise to survive {label}, declare `{declaration}`"
     return ""
+
+
+def _is_undeclared(model: FaultModel, group: str, fields: Iterable[str]) -> bool:
+    return group in model.default_groups or any(getattr(model.tolerance(group), field) is None for field in fields)
 
 
 def _is_editable(test: Test, system: System) -> bool:

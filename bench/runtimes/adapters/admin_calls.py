@@ -306,7 +306,7 @@ class AdminCalls:
         step = partial(run_step, name=call.operation, part=part, key=call.key, other=call.other)
         try:
             with closing(self._backend.caller(site.name)) as caller:
-                failed_assertion = caller(step, site)
+                response, failed_assertion = caller(step, site)
         except (Refused, Unknown, OSError, HTTPException, SubprocessError) as error:
             if (isinstance(error, _FILE_ERRORS) and error.filename) or out_of_files(error):
                 raise
@@ -316,7 +316,7 @@ class AdminCalls:
             return _Outcome("unknown", self._one_line(str(error)), has_timed_out)
         if failed_assertion:
             self._record_assertion(call, self._one_line(failed_assertion))
-        return _Outcome("assertion failed" if failed_assertion else "ok")
+        return _Outcome("assertion failed" if failed_assertion else "ok", self._one_line(response))
 
     def _record_assertion(self, call: _Call, sentence: str) -> None:
         name = f"admin {call.operation}"

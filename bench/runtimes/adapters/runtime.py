@@ -376,6 +376,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
     def record(self) -> RuntimeRecord:
         checked = self._final_checks.result
         logs = {name: server.log for name, server in self._servers.items()}
+        servers = self._recorder.record(logs, self._end_time or self.now, self._round_trips.early)
         record = RuntimeRecord(
             effects=self.effects,
             facts=self._facts,
@@ -394,12 +395,19 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             spans=self._recorder.spans,
             moments=self._injector.points.observed_triggers,
             file_operations=self._injector.points.operations,
-            servers=self._recorder.record(logs, self._end_time or self.now, self._round_trips.early),
+            servers=structs.replace(servers, addresses=self._names_by_address()),
         )
         record = self._log_watcher.added_to(self._backend.extend_record(record))
         record = self._assertions.added_to(record, self._end_time or self.now, self._clock.origin)
         record = structs.replace(record, findings=(*record.findings, *self._admin.findings))
         return self._backend.mask.record(record)
+
+    def _names_by_address(self) -> dict[str, str]:
+        names = {address: name for name, address in self._backend.addresses.items()}
+        for name, server in self._servers.items():
+            ports = server.site.localhost_ports.get(name, ())
+            names |= {f"{host}:{port}": name for host in ("localhost", "127.0.0.1") for port in ports}
+        return names
 
     def _warnings(self) -> tuple[str, ...]:
         optional = [*self._coverage_warnings, self._workspace.problem, shell_syntax_warning(self._database)]

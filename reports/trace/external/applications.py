@@ -1,11 +1,11 @@
-"""Selects the requests, statements, log lines and faults that are relevant to an application's failed check.
+"""Selects the requests, statements and log lines that are relevant to an application's failed check.
 
 For example, a check prints "order 7001 is not paid". The trace then shows the HTTP requests and SQL statements that
-contain 7001, the faults that disturbed them, and the log lines with that number.
+contain 7001, and the log lines with that number.
 
 `Selection` (traffic/selection.py) picks the *exchanges*, which are decoded requests with their responses. Its `chosen`
 has all of them, `work` omits the check's own, and `named` maps values such as 7001 to their operations. This module
-adds faults and log lines, and ranks each event: IMPORTANT, then RELEVANT, then CONTEXT.
+adds log lines, and ranks each event: IMPORTANT, then RELEVANT, then CONTEXT.
 """
 
 from collections.abc import Iterator, Sequence
@@ -13,25 +13,22 @@ from statistics import median_low
 from typing import Final
 
 from splitbrain.histories.operation import Operation
-from splitbrain.nemesis.family import BLOCKING, KILLS
 
 from ...events.schema import CONTEXT, IMPORTANT, RELEVANT, Field, KeyEventReason
-from ...formatting.fault_spans import active
 from ...formatting.named_values import operations_by_mentioned_value, words_of
 from ...formatting.text import pluralize, truncate_text
 from ...model.record import Finding
-from ...traffic.chains import MAX_REACTION_NS, Chains
+from ...traffic.chains import Chains
 from ...traffic.conflicts import writes
 from ...traffic.exchanges import Exchange
 from ...traffic.formatting import request_text
 from ...traffic.selection import Selection
 from . import refs
 from .builder import Highlights
-from .faults import InjectedFault
 from .observed import ExternalTimeline
 from .refs import Selected
 
-MAX_FAULTS, MAX_LOG_LINES = 4, 3
+MAX_LOG_LINES: Final = 3
 MAX_IMPORTANT_REQUESTS: Final = 6
 """The number of requests that even the shortest output shows."""
 
@@ -47,21 +44,14 @@ def check_highlights(observed: ExternalTimeline, failed: Finding) -> Highlights 
     value, operations = next(iter(selection.named.items()), ("", ()))
     since = operations[0].invoked if operations else failed.time
 
-    faults = observed.effective_faults(failed.time)
-    faults = _disturbing(faults, selection) if selection.work else _nearest(faults, since)
-
-    selected = [
-        (fault.ref, KeyEventReason("fault near the requests", RELEVANT if index else IMPORTANT))
-        for index, fault in enumerate(faults)
-    ]
-    selected += _requests(observed, selection)
+    selected = list(_requests(observed, selection))
     selected += _undecoded_operations(observed, selection, operations, failed.time)
 
     # Add the log lines with the value. Without any such line or request, fall back to the servers' last output.
     fields = list(_fields(selection))
     lines = list(_lines_with(observed, value, since, has_requests=bool(selection.work)))
     if not (lines or selection.work):
-        lines += _last_lines(observed, faults)
+        lines += _last_lines(observed)
         if value and observed.servers.logs:
             fields.append(Field(f"Log lines with {truncate_text(value, 40)}", "none"))
     return Highlights(
@@ -143,34 +133,6 @@ def _fields(selection: Selection) -> Iterator[Field]:
             yield Field(f"Sent {pluralize(repeats, 'more time')}", truncate_text(request_text(exchange.request), 60))
 
 
-def _disturbing(faults: Sequence[InjectedFault], selection: Selection) -> list[InjectedFault]:
-    """Return the faults that delayed or cut off a related request, and the kills of the services involved."""
-    work = selection.work
-    nodes = {node for exchange in work for node in (exchange.client, exchange.server)}
-    faults = [fault for fault in faults if nodes.intersection(fault.targets)]
-    blocking: list[InjectedFault] = []
-    disturbed = [exchange for exchange in work if exchange.is_disturbed]
-    for exchange in sorted(disturbed, key=lambda exchange: exchange.sent):
-        meanwhile = active(faults, exchange.sent, exchange.returned or exchange.end + MAX_REACTION_NS)
-        blocking += (fault for fault in meanwhile if fault.family in BLOCKING)
-
-    work_start = min(exchange.sent for exchange in work)
-    work_end = max(exchange.end for exchange in work)
-    kills = [fault for fault in faults if fault.family in KILLS and fault.start >= work_start]
-    kills_during_work = [kill for kill in kills if kill.start <= work_end]
-    kills_with_data_loss = [kill for kill in kills if kill.harms_files]
-    # The slices reserve room for one kill, even if many faults blocked requests.
-    by_priority = (*blocking[:2], *kills[:1], *blocking, *kills_during_work, *kills_with_data_loss[:1])
-    return list(dict.fromkeys(by_priority))[:MAX_FAULTS]
-
-
-def _nearest(faults: Sequence[InjectedFault], time: int) -> list[InjectedFault]:
-    def distance(fault: InjectedFault) -> int:
-        return max(0, fault.start - time, 0 if fault.stop is None else time - fault.stop)
-
-    return sorted(faults, key=distance)[:MAX_FAULTS]
-
-
 def _lines_with(observed: ExternalTimeline, value: str, since: int, *, has_requests: bool) -> Selected:
     recent = (line for line in observed.servers.logs if since <= line.time <= observed.failed_at)
     lines = [line for line in recent if value in words_of(line.text)]
@@ -180,11 +142,11 @@ def _lines_with(observed: ExternalTimeline, value: str, since: int, *, has_reque
         yield refs.log(line), KeyEventReason(f"contains {truncate_text(value, 40)}", IMPORTANT)
 
 
-def _last_lines(observed: ExternalTimeline, faults: Sequence[InjectedFault]) -> Selected:
+def _last_lines(observed: ExternalTimeline) -> Selected:
     """Select the servers' last log lines, if they follow the first fault. They may show that a server gave up."""
-    if not faults:
+    if not observed.faults:
         return
-    first = min(fault.start for fault in faults)
+    first = observed.faults[0].start
     recent = (line for line in observed.servers.logs if first <= line.time <= observed.failed_at)
     last = {line.server: line for line in recent if line.text.strip()}
     for line in sorted(last.values(), key=lambda line: line.time)[:MAX_LOG_LINES]:

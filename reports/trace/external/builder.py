@@ -136,6 +136,7 @@ class TraceBuilder:
 
     def _event(self, ref: Ref) -> Event:
         observed, offsets = self._observed, self._highlights.offsets
+        with_names = observed.servers.with_names
         match subject := ref.subject:
             case int():  # The index of an operation.
                 operation = observed.operation(subject)
@@ -146,7 +147,8 @@ class TraceBuilder:
                 never_connected = (operation.error or "").startswith(NO_CONNECTION)
                 # Name no server as the source of a response that never came.
                 is_silent = observed.contacts.received_nothing(operation) or never_connected
-                return completion_event(self._observed.run, operation, client, "" if is_silent else server)
+                event = completion_event(observed.run, operation, client, "" if is_silent else server)
+                return replace(event, details={name: with_names(text) for name, text in event.details.items()})
             case Transfer():
                 return observed.network.event(ref, subject, offsets.get(subject, 0), self._highlights.words)
             case Disconnect():
@@ -181,6 +183,8 @@ class TraceBuilder:
 
     def _with_notes(self, text: str, ref: Ref) -> str:
         """Key events end at the failure, so a send says if its delivery comes later."""
+        if isinstance(ref.subject, LogLine | InjectedFault | Crash):
+            text = self._observed.servers.with_names(text)
         if ref.stage == "complete" and isinstance(ref.subject, int):
             text = f"{text} {rejection_note(self._observed.exchanges_by_operation[ref.subject])}".rstrip()
         is_key_send = ref.stage == "send" and ref in self._keys

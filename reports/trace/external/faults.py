@@ -15,12 +15,12 @@ from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple
 
 from splitbrain.histories.history import History
-from splitbrain.nemesis.family import FAMILIES, FILE_ERRORS, INTERRUPTING, KILLS, OPERATIONS, STOPS, STORAGE
+from splitbrain.nemesis.family import FAMILIES, INTERRUPTING, STOPS
 from splitbrain.nemesis.fault import NO_TARGET, Effect, FaultLocation
 from splitbrain.nemesis.loss import Loss
 
 from ...events.schema import Event
-from ...formatting.fault_spans import DAMAGE, LOST_CHANGES, Span, spans
+from ...formatting.fault_spans import Span, spans
 from ...formatting.text import duration
 from ..history_events import fault_text
 from .refs import Ref
@@ -44,21 +44,6 @@ class InjectedFault(Span):
     @property
     def injected(self) -> int:
         return self.start - self.disk_stall
-
-    @property
-    def corrupts_files(self) -> bool:
-        return bool(DAMAGE.search(self.detail))
-
-    @property
-    def harms_files(self) -> bool:
-        """Whether it corrupted files or lost unsynced changes. A suffix of `detail` records either."""
-        return self.corrupts_files or bool(LOST_CHANGES.search(self.detail))
-
-    @property
-    def changes_data(self) -> bool:
-        """Whether it can leave a server with other files than it intended, as a failed sync or a crash point does."""
-        is_at_crash_point = self.family in KILLS and self.location is not None
-        return self.harms_files or is_at_crash_point or self.family in (*FILE_ERRORS, *STORAGE)
 
     @property
     def ref(self) -> Ref:
@@ -90,14 +75,13 @@ def injected_faults(
         if effect := effects_by_id.get(span.unit):
             fault = replace(
                 fault,
+                # The history is written before the damage or an operation's outcome is known.
+                detail="; ".join(filter(None, (effect.detail, effect.downgraded))) or span.detail,
                 location=effect.place,
                 is_localized=effect.unit in localized_ids,
                 losses=effect.losses,
                 restarted=effect.restarted,
             )
-            # The history is written before the damage or an operation's outcome is known.
-            with_outcome = replace(fault, detail=effect.detail)
-            fault = with_outcome if with_outcome.harms_files or fault.family in OPERATIONS else fault
         faults.append(fault)
     return sorted((fault for fault in faults if not _is_preempted(fault, faults)), key=lambda fault: fault.start)
 

@@ -1,8 +1,8 @@
 """Selects the few events that help to explain a failure of external programs, whose state is not recorded.
 
-`failure_events` applies the rule for the kind of failure. For a crash, for example, it selects the server's last kill,
-the file calls around that kill, and its last log lines and requests. `key_events` then adds the rows without which
-these would be hard to follow, such as the restart.
+`failure_events` applies the rule for the kind of failure. For a crash, for example, it selects the file calls around
+the server's last kill, and its last log lines and requests. `key_events` then adds the faults, and the rows without
+which these would be hard to follow, such as the restart.
 
 Each rule yields pairs of an event reference and a `KeyEventReason`. Its rank is ESSENTIAL (0), IMPORTANT, RELEVANT or
 CONTEXT (3), and short outputs omit the higher numbers. Limits such as `[-3:]` trade detail against the table's length.
@@ -12,7 +12,7 @@ reruns traced the failure to it. `active(faults, 0, time)` returns the faults th
 """
 
 from collections import Counter
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import filterfalse
 from typing import Final
 
@@ -20,7 +20,7 @@ from splitbrain.checkers.linearizability.counterexample.other_keys import ANOTHE
 from splitbrain.checkers.verdict import Evidence
 from splitbrain.histories.operation import Operation
 from splitbrain.histories.selection import on_key, with_indexes
-from splitbrain.nemesis.family import BLOCKING, FILE_ERRORS, KILLS, OPERATIONS
+from splitbrain.nemesis.family import BLOCKING, KILLS
 from splitbrain.nemesis.injection.file_points import DESTRUCTIVE_CALLS, OPERATION_WINDOW_NS
 
 from ...events.schema import CONTEXT, ESSENTIAL, IMPORTANT, RELEVANT, KeyEventReason
@@ -28,20 +28,19 @@ from ...formatting.fault_spans import active
 from ...model.record import Crash, Finding
 from ...traffic.transfer import Transfer
 from ..focus import expected_writes
+from ..shown_faults import NEAREST_FAULTS, shown_faults
 from . import refs
 from .faults import InjectedFault
-from .logs import disk_error_line, recovery_error
+from .leader_changes import elections, failovers
 from .observed import ExternalTimeline
+from .reactions import reactions
 from .refs import Ref, Selected
-from .suspect_faults import elections, faults_and_failovers, last_changes, last_data_change
 
 MAX_OPERATIONS: Final = 6
-MAX_EARLIER_FAULTS: Final = 6
-MAX_LOGGED_ERRORS: Final = 3
 
 
-def failure_events(observed: ExternalTimeline, involved: Collection[InjectedFault] = ()) -> Selected:
-    """Apply the selection rule for this kind of failure. `involved` are the faults that the traffic implicates."""
+def failure_events(observed: ExternalTimeline) -> Selected:
+    """Apply the selection rule for this kind of failure."""
     failure = observed.failure
     if failure is None:
         return
@@ -52,11 +51,11 @@ def failure_events(observed: ExternalTimeline, involved: Collection[InjectedFaul
     elif failure.kind == "liveness":
         yield from _unserved_requests(observed)
     elif failure.evidence is not None and failure.operations:
-        yield from _counterexample(observed, failure.evidence, involved)
+        yield from _counterexample(observed, failure.evidence)
 
 
 def key_events(observed: ExternalTimeline, selected: Iterable[tuple[Ref, KeyEventReason]]) -> dict[Ref, KeyEventReason]:
-    """Complete the selection with the failure, the required faults, and necessary context such as restarts."""
+    """Complete the selection with the failure, the faults, and necessary context such as restarts."""
     if observed.failure_ref is None:
         return {}
     reasons = {observed.failure_ref: KeyEventReason("failure", ESSENTIAL)}
@@ -71,10 +70,10 @@ def key_events(observed: ExternalTimeline, selected: Iterable[tuple[Ref, KeyEven
     add(selected)
     # End at the last selected operation, crash or violation. The latter two have the stage `other`.
     until = max(ref.time for ref in reasons if ref.stage in ("invoke", "complete", "other"))
-    add(_required_faults(observed, until))
+    add(_faults(observed, [ref for ref, reason in reasons.items() if reason.rank <= IMPORTANT], until))
     faults = {fault: reasons[fault.ref] for fault in observed.faults if fault.ref in reasons}
     add(_recoveries(observed, faults))
-    add(_logged_errors(observed, faults, until))
+    add(reactions(observed, faults, until))
     add(_invocations(observed, reasons))
     add(_before_elections(observed, reasons))
     return {ref: reason for ref, reason in reasons.items() if ref.time <= until}
@@ -97,7 +96,7 @@ def stuck_request(observed: ExternalTimeline) -> Operation | None:
     return next(op for op in failed if observed.server_of(op) == server)
 
 
-def _counterexample(observed: ExternalTimeline, evidence: Evidence, involved: Collection[InjectedFault]) -> Selected:
+def _counterexample(observed: ExternalTimeline, evidence: Evidence) -> Selected:
     indexes = {op.index for op in evidence.operations}
     if evidence.anomaly == ANOTHER_KEY and (write := write_to_another_key(observed.run.history, evidence)):
         indexes.add(write.index)
@@ -130,11 +129,8 @@ def _counterexample(observed: ExternalTimeline, evidence: Evidence, involved: Co
         # A write may be expected although its response arrives after the failure.
         ref = refs.outcome(write) if (write.completed or 0) <= observed.failed_at else refs.invocation(write)
         yield ref, KeyEventReason("wrote the expected value", ESSENTIAL)
-    yield from faults_and_failovers(observed, operations, involved)
-    yield from last_changes(observed, observed.server_of(operations[-1]), observed.failed_at)
-    # The server that acknowledged or returned the missed value may have lost it, or may never have passed it on.
-    if (earlier := suspect or observed.contradicted) and (server := observed.server_of(earlier)):
-        yield from last_changes(observed, server, observed.failed_at, since=earlier.invoked)
+    for leader in failovers(observed, operations):
+        yield refs.role(leader), KeyEventReason("leader change", IMPORTANT)
     yield from _pending_during_stalls(observed, operations[-1])
     for operation in operations[-2:]:
         yield from _logged_during(observed, operation)
@@ -164,7 +160,7 @@ def _pending_during_stalls(observed: ExternalTimeline, culprit: Operation) -> Se
 
 
 def _unserved_requests(observed: ExternalTimeline) -> Selected:
-    """Select the stuck request, and the last faults and elections of its server."""
+    """Select the stuck request, and the elections since the last fault on its server."""
     concerned = (fault for fault in observed.faults if fault.unit == observed.run.record.liveness.unit)
     yield from ((fault.ref, KeyEventReason("the violation concerns this fault", ESSENTIAL)) for fault in concerned)
     first_unserved = stuck_request(observed)
@@ -178,10 +174,6 @@ def _unserved_requests(observed: ExternalTimeline) -> Selected:
     faults = [
         fault for fault in active(observed.faults, 0, first_unserved.invoked) if server in fault.targets or not server
     ]
-    yield from last_data_change(observed, server, first_unserved.invoked)
-    for fault in faults[-1:]:
-        yield fault.ref, KeyEventReason("last fault on the server", IMPORTANT)
-
     last_fault_start = faults[-1].start if faults else first_unserved.invoked
     new_leaders = [
         span for span in elections(observed, [server]) if last_fault_start <= span.start <= first_unserved.invoked
@@ -194,9 +186,6 @@ def _before_crash(observed: ExternalTimeline, crash: Crash) -> Selected:
     server = crash.node or crash.server
     faults = [fault for fault in active(observed.faults, 0, crash.time) if server in fault.targets]
     kills = [fault for fault in faults if fault.family in KILLS]
-    yield from last_changes(observed, server, crash.time)
-    for fault in [fault for fault in faults if fault.family in OPERATIONS][-1:]:
-        yield fault.ref, KeyEventReason("last administrative operation", IMPORTANT)
     if kills:
         yield from _calls_around(observed, kills[-1], server)
     output = [line for line in observed.logs if line.server == server and line.time <= crash.time]
@@ -210,8 +199,6 @@ def _before_crash(observed: ExternalTimeline, crash: Crash) -> Selected:
 
 
 def _before_assertion(observed: ExternalTimeline, broken: Finding) -> Selected:
-    for fault in observed.effective_faults(broken.time)[-2:]:
-        yield fault.ref, KeyEventReason("last fault", IMPORTANT)
     if broken.events:
         for line in broken.events:
             yield refs.report(line), KeyEventReason("violates the invariant", ESSENTIAL)
@@ -266,18 +253,29 @@ def _last_requests(observed: ExternalTimeline, server: str, until: int, since: i
         yield refs.invocation(operation), KeyEventReason("last request to the server", RELEVANT)
 
 
-def _required_faults(observed: ExternalTimeline, until: int) -> Selected:
+def _faults(observed: ExternalTimeline, important: Sequence[Ref], until: int) -> Selected:
     faults = active(observed.faults, 0, until)
+    moments, servers = [ref.time for ref in important], {_server_at(observed, ref) for ref in important}
+    for position, fault in enumerate(shown_faults(faults, observed.run.record.effects, moments, servers)):
+        yield fault.ref, KeyEventReason("fault", IMPORTANT if position < NEAREST_FAULTS else RELEVANT)
+    if observed.is_minimal:
+        yield from ((fault.ref, KeyEventReason("required fault", IMPORTANT)) for fault in faults)
     localized = [fault for fault in faults if fault.is_localized]
     # Without reruns, as in a regression test, no fault is localized. The last one may still be at the crash point.
     for fault in localized or faults[-1:]:
         if fault.family in KILLS and fault.location:
             yield from _calls_around(observed, fault, fault.location.server)
-    # Faults that ended long ago matter if shrinking could remove none, or if each prepared the next (a walk).
-    if observed.is_minimal:
-        yield from ((fault.ref, KeyEventReason("required fault", IMPORTANT)) for fault in faults)
-    elif observed.is_scripted:
-        yield from ((fault.ref, KeyEventReason("earlier fault", CONTEXT)) for fault in faults[-MAX_EARLIER_FAULTS:])
+
+
+def _server_at(observed: ExternalTimeline, ref: Ref) -> str:
+    match ref.subject:
+        case int(index):
+            return observed.server_of(observed.operation(index))
+        case Crash(node=node, server=server):
+            return node or server
+        case Finding(node=node):
+            return node
+    return ""
 
 
 def _calls_around(observed: ExternalTimeline, kill: InjectedFault, server: str) -> Selected:
@@ -304,18 +302,6 @@ def _recoveries(observed: ExternalTimeline, faults: dict[InjectedFault, KeyEvent
         is_replaced = observed.is_scripted and fault.family == "partition" and fault.stop in partition_starts
         if (fault.family in BLOCKING or fault.restarted is not None) and not is_replaced:
             yield from ((end, KeyEventReason("end of a fault", reason.rank)) for end in observed.fault_ends[fault])
-
-
-def _logged_errors(observed: ExternalTimeline, faults: dict[InjectedFault, KeyEventReason], until: int) -> Selected:
-    """Select what servers logged about disk errors and after restarts. The most important faults come first."""
-    errors = []
-    for fault, reason in sorted(faults.items(), key=lambda item: item[1].rank):
-        rank = min(reason.rank, IMPORTANT)
-        if fault.family in FILE_ERRORS and (line := disk_error_line(fault, observed.faults, observed.logs)):
-            errors.append((refs.log(line), KeyEventReason("logged during the disk errors", rank)))
-        elif fault.family in KILLS and (line := recovery_error(fault, observed.servers.logs, until)):
-            errors.append((refs.log(line), KeyEventReason("error after a restart", rank)))
-    yield from errors[:MAX_LOGGED_ERRORS]
 
 
 def _before_elections(observed: ExternalTimeline, selected: dict[Ref, KeyEventReason]) -> Selected:

@@ -40,7 +40,7 @@ class ExternalTimeline:
     """Only simulated programs have `traffic`.
 
     A run `is_minimal` if shrinking could remove none of its faults. In a run that `is_scripted`, each fault prepared
-    the next one. In both, faults matter even if they ended long before the failure.
+    the next one.
 
     `messages` may be passed to avoid decoding the traffic again. `execution` has the source lines from a replay.
     `exchanges` are the requests of a declared store's clients.

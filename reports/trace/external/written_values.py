@@ -9,17 +9,16 @@ The operation that the culprit contradicts is either such a write (`_missed`), o
 (`_earlier_read`). `written(op)` is the value that an operation writes, or None for a read.
 """
 
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator
 from functools import cached_property
 from pathlib import PurePosixPath
 from typing import Final, NamedTuple
 
 from splitbrain.histories.operation import Operation
-from splitbrain.nemesis.family import BLOCKING, KILLS
+from splitbrain.nemesis.family import KILLS
 from splitbrain.nemesis.loss import Loss
 
 from ...events.schema import CONTEXT, IMPORTANT, RELEVANT, Field, KeyEventReason
-from ...formatting.fault_spans import active
 from ...formatting.operation_values import written
 from ...formatting.text import format_value, sanitize_text
 from ...model.trace_summary import ValueFlow
@@ -36,7 +35,7 @@ from .undone_changes import UndoneChange, UndoneChanges, suspect_change
 
 MAX_FOLLOWED: Final = 2
 
-CutLinks = Mapping[int | None, Collection[tuple[str, str]]]
+
 """The directed links that each fault affects, by fault id."""
 
 
@@ -62,10 +61,9 @@ class _LostFile(NamedTuple):
 class WrittenValues:
     """Follows the write that the `culprit` missed, and the write whose value it returned instead."""
 
-    def __init__(self, observed: ExternalTimeline, culprit: Operation, links: CutLinks) -> None:
+    def __init__(self, observed: ExternalTimeline, culprit: Operation) -> None:
         self._observed = observed
         self._culprit = culprit
-        self._links = links
         self._reader = observed.server_of(culprit)  # This server sent its response at the time `_responded`.
         self._responded = observed.contacts.responded_at(self._reader, culprit) or observed.failed_at
         self._kills = [fault for fault in observed.faults if fault.family in KILLS]
@@ -97,16 +95,6 @@ class WrittenValues:
         writes = {op.index: op for op in candidates if op and written(op) is not None and op != culprit}
         flows = (self.tracker.follow(op, op.node or "") for op in list(writes.values())[:MAX_FOLLOWED])
         return list(filter(None, flows))
-
-    def blocking_faults(self) -> Iterator[InjectedFault]:
-        """Yield the faults that delayed the missed value's replication to another server."""
-        if not self._missed:
-            return
-        for copy in self._missed.copies:
-            for fault in active(self._observed.faults, copy.sent, copy.sent):
-                is_on_link = (copy.src, copy.dst) in self._links.get(fault.unit, ())
-                if copy.is_late and fault.family in BLOCKING and is_on_link:
-                    yield fault
 
     def selected(self) -> Selected:
         missed = self._missed

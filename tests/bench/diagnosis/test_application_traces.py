@@ -49,7 +49,7 @@ def test_the_id_is_followed_through_a_fault() -> None:
     shop.calls.append(FileCall("db", 261 * MS, "sync", "appendonly.aof"))
     attempt = ["POST /orders/700002", "RPUSH charges 700002"]
     steps = shop.check("charged twice: [700002]", "LINDEX charges 2 => 700002")
-    assert steps == [*attempt, "kill api", "restart api", *attempt, "LINDEX charges 2"]
+    assert steps == ["pause db", "resume db", *attempt, "kill api", "restart api", *attempt, "LINDEX charges 2"]
     events = "\n".join(each.text for each in shop.story.events)
     assert [events.count(word) for word in (attempt[1], "GET /report", "AUTH", "secret", ".aof")] == [2, 1, 0, 0, 0]
     assert "secret" not in repr(shop.trace)

@@ -43,14 +43,15 @@ def synced(path: str, takes: int = 1) -> FileCall:
 
 def test_trace_shows_a_resumed_server_responding_and_the_links_that_hold_the_value() -> None:
     run = run_with_missed_write("n1", "n2", "n3")
-    run.fault("links.hold", "n1 → n2 n3", 10, 6000, [("n1", "n2"), ("n1", "n3")])
-    run.fault("links.hold", "n2 → n1", 20, 6000, [("n2", "n1")])
+    run.fault("links.hold", "n1 → n2 n3", 10, 6000)
+    run.fault("links.hold", "n2 → n1", 20, 6000)
     run.fault("pause", "n1", 50, 150)
     for server in ("n2", "n3"):
         run.send("n1", server, 160, b"set 246", takes=5900)
     run.rows()
     assert [(each.time // MS, each.kind, each.fault) for each in run.trace.key_events] == [
         (10, "fault", 0),
+        (20, "fault", 1),
         (50, "fault", 2),
         (100, "invoke", None),
         (150, "heal", 2),
@@ -175,15 +176,6 @@ def test_a_power_failure_at_the_heal_comes_before_its_restart() -> None:
     assert run.rows(*FAULTS, minimal=True) == ["pause n2", "resume n2", "power failure n1", "restart n1"]
 
 
-def test_trace_shows_the_faults_of_a_walk_before_the_counterexample() -> None:
-    run = run_with_missed_write("n1", "n2", "n3")
-    run.fault("kill", "n2", 1, 2)
-    run.fault("pause", "n3", 3, 4)
-    run.fault("kill", "n1", 1000, 2000)
-    assert "kill n2" not in run.rows()
-    assert run.rows(repeats_walk=True)[:3] == ["kill n2", "restart n2", "pause n3"]
-
-
 def test_a_server_that_is_not_ready_after_the_heal_has_key_events() -> None:
     run = run_with_missed_write("n1", "n2")
     run.fault("kill", "n1", 1000, 2000)
@@ -191,7 +183,14 @@ def test_a_server_that_is_not_ready_after_the_heal_has_key_events() -> None:
     run.calls.append(synced("log"))
     crash = Crash(node="", server="n1", sentence="n1 was not ready within 5 s", time=9000 * MS)
     steps = run.rows(grade="crashed", crashes=(crash,))
-    assert steps == ["sync log (takes 1 ms)", "kill n1", "restart n1", f"crash {crash.sentence}"]
+    assert steps == [
+        "sync log (takes 1 ms)",
+        "kill n1",
+        "restart n1",
+        "kill n2",
+        "restart n2",
+        f"crash {crash.sentence}",
+    ]
 
 
 def test_a_fault_after_the_failure_is_not_needed() -> None:
@@ -282,20 +281,63 @@ CRASH_POINT = FaultLocation(server="n3", site="", operation="rename snapshot.tmp
     [
         ("files.errors", "n3", {}, True),
         ("files.full", "n1", {}, True),  # It acknowledged the write.
-        ("files.errors", "n2", {}, False),
+        ("files.errors", "n2", {}, True),
+        ("pause", "n2", {}, False),
         ("files.errors", "n3", {"count": 0}, False),
         ("power", "n1", {"detail": "n1 (unsynced changes of n1/log (1 sector) lost)"}, True),
         ("kill", "n1", {"place": replace(CRASH_POINT, server="n1")}, True),
-        ("kill", "n1", {}, False),
+        ("kill", "n1", {}, True),
+        ("kill", "n2", {}, False),  # It is neither the last of its kind, nor on a server of the counterexample.
         ("kill", "n3", {}, True),
         ("clock.jump", "n3", {}, True),
-        ("clock.jump", "n1", {}, False),
+        ("admin", "n2", {"count": 0}, True),
     ],
 )
-def test_an_old_fault_is_shown_if_it_changed_the_data_or_the_responding_server(
+def test_an_old_fault_is_shown_if_it_is_the_last_of_its_kind(
     family: str, server: str, effect: dict[str, object], is_shown: bool
 ) -> None:
     assert bool(main_rows_before(run_with_recent_faults(family, server, **effect), 11)) == is_shown
+
+
+@pytest.mark.parametrize(
+    "failure",
+    [
+        {},
+        {"crashes": (Crash(sentence="n3 crashed", node="n3", time=6000 * MS),)},
+        {"liveness": {"promised": True, "met": False, "sentence": "", "since": 6000 * MS}},
+    ],
+    ids=["wrong response", "crash", "liveness"],
+)
+@pytest.mark.parametrize(("count", "shown"), [(1, 1), (10, 10), (11, 10), (40, 10)])
+def test_up_to_ten_faults_are_shown_on_any_server(failure: dict[str, object], count: int, shown: int) -> None:
+    run = run_with_missed_write("n1", "n2", "n3")
+    run.operation("c2", "n3", "read", None, 6000, 6010, "fail")
+    for start in range(300, 300 + 100 * count, 100):
+        run.fault("pause", "n2", start, start + 50)
+    rows = main_rows_before(run, 4500, **failure)
+    assert rows.count("pause n2") == rows.count("resume n2") == shown
+
+
+def test_a_truncation_and_a_rare_line_after_a_role_change_are_shown() -> None:
+    run = run_with_missed_write("n1", "n2")
+    roles = RoleSpan("n1", "leader", 0, 1000 * MS), RoleSpan("n1", "follower", 1000 * MS, 9000 * MS)
+    lines = {1010: "following n2", **{at: f"heartbeat {at}" for at in range(1001, 1009)}}
+    logs = tuple(LogLine("n1", at * MS, text) for at, text in sorted(lines.items()))
+    run.servers = replace(run.servers, roles=roles, logs=(*logs, LogLine("n2", 1020 * MS, "unrelated")))
+    run.calls += [FileCall("n1", at * MS, "rename", f"snapshot-{at}.tmp", "snapshot") for at in range(1011, 1019)]
+    run.calls.append(FileCall("n1", 1030 * MS, "truncate", "wal", start=64))
+    main_rows_before(run, 0)
+    shown = [row.cells.as_row.text for row in run.story.main_rows if row.kind in ("log", "file")]
+    assert shown == ["log following n2", "truncate wal to 64 bytes"]
+
+
+def test_a_log_line_names_the_server_at_an_address() -> None:
+    run = RunBuilder("n1", "n2")
+    text = "MOVED 10.0.0.2:7000 or localhost:7002, not 10.0.0.21 or localhost:70"
+    addresses = {"10.0.0.2": "n2", "localhost:7002": "n2"}
+    run.servers = replace(run.servers, addresses=addresses, logs=(LogLine("n1", MS, text),))
+    rows = run.rows("log", crashes=(Crash(sentence="n1 crashed", node="n1", time=2 * MS),))
+    assert rows == ["log MOVED 10.0.0.2:7000 (n2) or localhost:7002 (n2), not 10.0.0.21 or localhost:70"]
 
 
 def test_the_restart_after_disk_errors_is_shown() -> None:
@@ -335,7 +377,7 @@ def test_disk_errors_come_with_the_line_that_is_unusual_for_a_healthy_disk(failu
     later = {5000 + number: f"tick {number}" for number in range(3)}
     logs = (LogLine("n3", at * MS, text) for at, text in (lines | later).items())
     run.servers = replace(run.servers, logs=tuple(logs))
-    assert main_rows_before(run, 100, **failure) == ["files.errors n3", "log skipped entry 8"]
+    assert main_rows_before(run, 100, **failure)[-2:] == ["files.errors n3", "log skipped entry 8"]
 
 
 def test_an_acknowledgement_that_leaves_before_the_sync_is_shown_before_it() -> None:

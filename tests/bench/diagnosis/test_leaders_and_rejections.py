@@ -10,6 +10,7 @@ from splitbrain.reports.events.rows import row_of
 from splitbrain.reports.events.schema import CONTEXT
 from splitbrain.reports.html.viewer.intervals import server_statuses
 from splitbrain.reports.model.server_record import RoleSpan
+from splitbrain.reports.terminal.verbose import raw_response_lines
 from splitbrain.reports.trace.external.rejections import rejection_note
 
 
@@ -57,6 +58,19 @@ def test_rejections_are_not_routine_if_no_server_accepted_the_operation():
     accepted = [exchange(0, "n1", "not_leader"), exchange(0, "n2", "ok")]
     assert without_routine_rejections([*rejected, *accepted]) == [*rejected, accepted[1]]
     assert not rejection_note(rejected)
+
+
+def test_the_raw_responses_of_a_long_string_are_limited_to_the_key_events():
+    made = RunBuilder("n1")
+    for number in range(100):
+        made.operation("c0", "n1", "append", f"{number} ", 10 * number + 10, 10 * number + 15)
+    made.operation("c1", "n1", "read", "".join(f"{number} " for number in range(100) if number != 40), 5000, 5010)
+    made.rows()
+    responses = [replace(exchange(index, "n1", "ok"), request=f"request {index}") for index in (*range(101), 100)]
+    record = replace(made.failed().record, story=made.story, responses=tuple(responses))
+    _, *rows = (line.text for line in raw_response_lines(record, is_brief=True))
+    assert len(rows) <= 6
+    assert rows[-1].endswith("'request 100' → '' (ok) ×2")
 
 
 @pytest.mark.parametrize("count", [1, 7, 20])

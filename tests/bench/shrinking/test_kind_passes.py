@@ -66,7 +66,7 @@ def test_a_stronger_fault_provides_a_weaker_one(present, required, expected):
 )
 def test_the_declaration_that_excludes_a_required_fault_is_complete(system, families, advice):
     test = Test(system, mode="simulated")
-    effects = [Effect(unit=unit, family=family, started=1, count=1) for unit, family in enumerate(families)]
+    effects = [Effect(unit=0, family=family, started=1, count=1, targets=("n1",)) for family in families]
     text = excluding_advice(test, resolve(test)[0], effects)
     assert advice in text
     assert text.endswith("power=0)`") if advice else not text

@@ -1,6 +1,5 @@
 """Failed runs of real servers that are made by hand, with their traffic. Times are milliseconds."""
 
-from collections.abc import Sequence
 from typing import Any
 
 from msgspec.structs import replace
@@ -49,15 +48,13 @@ class RunBuilder:
         self.send(client, server, first, f"{f} {given}".encode())
         self.send(server, client, last - 1, b"ok")
 
-    def fault(self, family: Any, on: str, first: int, last: int, grudge: Sequence = (), stall: int = 0, **more: Any):
+    def fault(self, family: Any, on: str, first: int, last: int, stall: int = 0, **more: Any):
         unit, targets = len(self.effects), tuple(name for name in self.servers.names if name in on)
         start = NemesisEvent(what="start", time=first * MS, unit=unit, fault=family, targets=targets, detail=on)
         self.events += [start, NemesisEvent(what="stop", time=last * MS, unit=unit, fault=family)]
         effect = Effect(unit=unit, family=family, started=first * MS, stopped=last * MS, targets=targets, count=1)
         self.effects.append(replace(effect, **{"detail": on, **more}))
-        self.units.append(
-            Unit(fault=Fault(unit=unit, family=family, at=first * MS, lasts=MS, delay=stall * MS), grudge=tuple(grudge))
-        )
+        self.units.append(Unit(fault=Fault(unit=unit, family=family, at=first * MS, lasts=MS, delay=stall * MS)))
 
     def failed(
         self, *, minimal: bool = False, blamed: int = 0, repeats_walk: bool = False, **recorded: Any

@@ -39,7 +39,7 @@ def trace_of(transfers: Sequence[Transfer], steps: Sequence[Step] = (), calls: S
     write = transfer(9, "c0", "n1", 1, b"set x 1"), transfer(9, "n1", "c0", 5, b"ok")
     traffic = Traffic(sorted((*write, *transfers), key=lambda each: each.arrived), (), calls)
     return trace_of_programs(
-        ExternalTimeline(run, (), traffic, execution=Execution({"n2": steps})), {}, has_compound_operations=False
+        ExternalTimeline(run, (), traffic, execution=Execution({"n2": steps})), has_compound_operations=False
     ).trace
 
 

@@ -56,7 +56,7 @@ def test_the_row_of_a_rejection_shows_its_error() -> None:
     assert "TRYAGAIN" not in event.text  # Redacted reports include it.
 
 
-def test_a_system_that_did_not_recover_is_shown_by_the_server_that_refuses_and_its_last_fault() -> None:
+def test_a_system_that_did_not_recover_is_shown_by_the_server_that_refuses_and_the_faults() -> None:
     kills = [
         NemesisEvent(what=what, time=(2 * unit + time) * MS, unit=unit, fault="kill", targets=(server,))
         for unit, server in enumerate(("n2", "n2", "n1"))
@@ -72,7 +72,7 @@ def test_a_system_that_did_not_recover_is_shown_by_the_server_that_refuses_and_i
     history = build(steps, nemesis=kills, error="no cluster")
     asked = {0: "n1", 1: "n1", 2: "n2", 3: "n1", 4: "n2"}
     trace = traced(history, [], ServerRecord(names=("n1", "n2"), asked=asked, roles=(), logs=()), liveness=UNSERVED)
-    assert outline(trace) == [(2, "fault"), (3, "heal"), (13, "complete"), (9000, "violation")]
+    assert outline(trace) == [*enumerate(["fault", "heal"] * 3), (13, "complete"), (9000, "violation")]
     assert (trace.key_events[-2].server, trace.key_events[-2].details) == ("n2", {"error": "no cluster"})
 
 
@@ -135,9 +135,10 @@ def test_the_excerpt_that_an_earlier_release_stored_is_shown() -> None:
 
 
 def test_the_torn_write_and_its_restart_are_shown_among_many_faults() -> None:
-    others = [each for n in range(1, 6) for each in during("partition", 2600 + 50 * n, 2640 + 50 * n, "n3", unit=n)]
+    others = [each for n in range(1, 14) for each in during("partition", 2600 + 20 * n, 2610 + 20 * n, "n3", unit=n)]
     history = build(STALE, nemesis=[*during("power", 2510, 2600, "n1"), *others])
     torn = Effect(unit=0, family="power", detail="n1 (unsynced changes of n1/log (torn: 1 of 2 sectors) lost)")
+    torn = replace(torn, count=1)
     trace = traced(history, [invalid_verdict(history, "lost write", [0, 1, 2])], WAKING, effects=(torn,))
     start, end = (each for each in trace.key_events if each.fault == 0)
     assert (start.text, end.text) == (f"power failure {torn.detail}", "restart n1")
@@ -200,5 +201,5 @@ def test_a_suspended_read_is_shown_even_outside_the_counterexample() -> None:
     history = build([writes[0], reads[0], writes[1], reads[1]], nemesis=during("stall", 11, 40, "n1"))
     run = CheckedRun(record(findings=()), history, [invalid_verdict(history, "stale read", [0, 2, 3])])
     faults = injected_faults(history, [Effect(unit=0, family="stall")], localized_ids=[0])
-    trace = trace_of_programs(ExternalTimeline(run, faults), {}, has_compound_operations=False).trace
+    trace = trace_of_programs(ExternalTimeline(run, faults), has_compound_operations=False).trace
     assert [each.operation for each in trace.key_events] == [0, 0, 1, None, 2, 2, None, 1, 3, 3]

@@ -35,7 +35,7 @@ def rows(*transfers: Transfer, exchanges=()) -> list[str]:
     servers = ServerRecord(names=("n1", "n2", "n3", "n4"), asked={}, roles=(), logs=())
     run = CheckedRun(record(findings=(), ended_at=500 * MS, liveness=liveness), history, [], servers)
     observed = ExternalTimeline(run, (), Traffic(transfers), exchanges=exchanges)
-    trace = trace_of_programs(observed, {}, has_compound_operations=False).trace
+    trace = trace_of_programs(observed, has_compound_operations=False).trace
     return sorted(row_of(event).line for event in trace.key_events if event.kind == "deliver")
 
 

@@ -253,6 +253,12 @@ def test_client_class() -> None:
         client("append", "1 ")
 
 
+def test_raw_responses_name_the_server_in_a_rejection() -> None:
+    client = Client(HTTP, Servers(n1=[http(409, "try n2")], n2=[http(200)]))
+    client("write", 7)
+    assert "→ 409 'try n2' (not_leader, names n2)" in list(response_lines(client.connection.store_exchanges))[1]
+
+
 def test_raw_responses_include_the_attempt_that_timed_out() -> None:
     client = Client(HTTP, Servers(n1=[http(409)], n2=[[]]))
     assert client("write", 7) is Unknown
