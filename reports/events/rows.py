@@ -149,11 +149,10 @@ def _event_cells(event: Event, context: RowContext) -> Cells:
     if event.kind == "timer":
         return _timer_cells(event, context)
     if event.kind in ("log", "event", "crash"):
-        payload = truncate_text(event.text, MAX_PAYLOAD_CHARS)
-        if STILL_RUNS in event.details:
-            return Cells(nodes, "logged failure", payload=payload, note=f"({STILL_RUNS})")
         label = "event:" if event.kind == "event" else event.kind  # Without the colon, it reads as the text's subject.
-        return Cells(nodes, label, payload=payload)
+        if STILL_RUNS in event.details:
+            label = f"logged failure ({STILL_RUNS})"
+        return Cells(nodes, label, payload=truncate_text(event.text, MAX_PAYLOAD_CHARS))
     return Cells(nodes, truncate_text(event.text, 2 * MAX_PAYLOAD_CHARS) or event.kind)
 
 

@@ -41,9 +41,10 @@ class _Change(NamedTuple):
 
 def reactions(observed: ExternalTimeline, faults: Collection[InjectedFault], until: int) -> Selected:
     """Select the reactions up to the time `until`. `faults` are those that are key events."""
-    for fault in [fault for fault in faults if fault.family in FILE_ERRORS][-MAX_LINES:]:
-        if line := _disk_error_line(observed, fault):
-            yield refs.log(line), KeyEventReason("logged during the disk errors", IMPORTANT)
+    disk_errors = sorted((fault for fault in faults if fault.family in FILE_ERRORS), key=lambda fault: fault.start)
+    errors = filter(None, (_disk_error_line(observed, fault) for fault in disk_errors))
+    for line in {(line.server, pattern_of(line)): line for line in errors}.values():
+        yield refs.log(line), KeyEventReason("logged during the disk errors", IMPORTANT)
 
     kills = (fault for fault in faults if fault.family in KILLS)
     changes = [_Change(server, kill.stop) for kill in kills if kill.stop is not None for server in kill.targets]

@@ -1,7 +1,5 @@
 """The report of a store with an administrative operation, several addresses and explicit declarations."""
 
-import re
-
 import pytest
 from traced import needs_tracer
 
@@ -31,7 +29,7 @@ def test_the_table_has_each_fault_with_its_response_or_link_and_no_advice_agains
     assert "30 ms on shard2 → shard1" in table
     assert "pause shard2" in table
     assert ":7000 (shard2) was late" in table
-    assert re.search(r"shard1 +logged failure .*\(still running\)", table, re.DOTALL)
+    assert "logged failure (still running)" in table
     assert not any("ignore_in_log" in warning for warning in result.record.warnings)
     shared = redacted(checked)
     assert "scrub on shard1" in repr(shared.trace)
