@@ -284,7 +284,7 @@ CRASH_POINT = FaultLocation(server="n3", site="", operation="rename snapshot.tmp
         ("files.errors", "n2", {}, True),
         ("pause", "n2", {}, False),
         ("files.errors", "n3", {"count": 0}, False),
-        ("power", "n1", {"detail": "n1 (unsynced changes of n1/log (1 sector) lost)"}, True),
+        ("power", "n2", {}, True),
         ("kill", "n1", {"place": replace(CRASH_POINT, server="n1")}, True),
         ("kill", "n1", {}, True),
         ("kill", "n2", {}, False),  # It is neither the last of its kind, nor on a server of the counterexample.
@@ -296,7 +296,10 @@ CRASH_POINT = FaultLocation(server="n3", site="", operation="rename snapshot.tmp
 def test_an_old_fault_is_shown_if_it_is_the_last_of_its_kind(
     family: str, server: str, effect: dict[str, object], is_shown: bool
 ) -> None:
-    assert bool(main_rows_before(run_with_recent_faults(family, server, **effect), 11)) == is_shown
+    run = run_with_recent_faults(family, server, **effect)
+    for start in range(100, 110):  # These are nearer to the counterexample.
+        run.fault("packets.delay", "n2", start, 300)
+    assert bool(main_rows_before(run, 11)) == is_shown
 
 
 @pytest.mark.parametrize(
