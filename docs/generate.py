@@ -56,7 +56,10 @@ Each docstring has a doctest, which may use the variables of the earlier ones in
 INTERFACES = ("Node", "ClientNode", "Context", "Storage", "Message", "Monitor")
 """The classes that users implement or receive. Their members are listed instead of their arguments."""
 
-INTERNAL_FIELDS = {"Test": ("open_ended", "pins_operations"), "FaultModel": ("holds", "traced", "sockets")}
+INTERNAL_FIELDS = {
+    "Test": ("open_ended", "pins_operations"),
+    "FaultModel": ("holds", "traced", "sockets", "default_groups"),
+}
 """The fields that Splitbrain sets itself. They are still accepted, but the manual omits them."""
 
 SUBJECTS = {

@@ -33,6 +33,7 @@ DOCUMENTS = sorted(
 )
 FINDINGS = ROOT / "benchmarks" / "findings"
 
+
 def test_the_map_of_the_architecture_names_every_folder() -> None:
     """A row of the table may name the folders inside its first one without their path."""
     named = set()
@@ -48,9 +49,11 @@ def test_the_map_of_the_architecture_names_every_folder() -> None:
     assert folders - systems - native <= named
     assert {folder for folder in named if not (ROOT / folder).is_dir()} == set()
 
+
 def anchors(document: Path) -> set[str]:
     headings = re.findall(r"^#+ (.*)", document.read_text(), re.MULTILINE)
     return {re.sub(r"[^\w -]", "", heading).lower().replace(" ", "-") for heading in headings}
+
 
 @pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: str(path.relative_to(ROOT)))
 def test_links_resolve(document: Path) -> None:
@@ -60,12 +63,14 @@ def test_links_resolve(document: Path) -> None:
         assert target.exists(), path
         assert not anchor or anchor in anchors(target), f"{path}#{anchor}"
 
+
 @pytest.mark.slow
 def test_the_source_names_only_pages_that_exist() -> None:
     sources = (path for layer in LAYERS for path in (ROOT / layer).rglob("*.py"))
     named = {page for path in sources for page in re.findall(r"\bdocs/[\w/-]+\.md", path.read_text())}
     assert named
     assert {page for page in named if not (ROOT / page).exists()} == set()
+
 
 def test_the_faults_are_all_described_and_the_schedule_loads(tmp_path: Path) -> None:
     text = (ROOT / "docs/reference/faults.md").read_text()
@@ -76,10 +81,12 @@ def test_the_faults_are_all_described_and_the_schedule_loads(tmp_path: Path) -> 
         (tmp_path / "schedule.json").write_text(schedule)
         assert len(load_schedule(tmp_path / "schedule.json")) == faults
 
+
 def test_the_documented_campaign_file_loads(tmp_path: Path) -> None:
     (example,) = re.findall(r"```toml\n(.*?)```", (ROOT / "docs/reference/campaigns.md").read_text(), flags=re.DOTALL)
     (tmp_path / "campaign.toml").write_text(example)
     assert len(read(tmp_path / "campaign.toml").tests) == 9
+
 
 def test_the_documented_recipe_plans_pauses_over_ssh(tmp_path: Path) -> None:
     page = (ROOT / "docs/how-to/your-cluster.md").read_text()
@@ -94,12 +101,14 @@ def test_the_documented_recipe_plans_pauses_over_ssh(tmp_path: Path) -> None:
     assert prepared.system.cluster is not None
     assert prepared.system.cluster.commands["pause"] == "ssh {host} sudo -n systemctl kill -s STOP etcd.service"
 
+
 def test_the_model_in_the_docs_allows_only_one_withdrawal() -> None:
     examples = re.findall(r"```python\n(.*?)```", (ROOT / "docs/how-to/workloads.md").read_text(), re.DOTALL)
     names: dict[str, Any] = {}
     exec(next(example for example in examples if "withdraw" in example), names)
     assert check(names["history"], names["account"]).validity == "invalid"
     assert check(names["history"][:2], names["account"]).validity == "valid"
+
 
 def test_the_documented_ticket_model_checks_responses() -> None:
     examples = re.findall(r"```python\n(.*?)```", (ROOT / "docs/how-to/workloads.md").read_text(), re.DOTALL)
@@ -109,6 +118,7 @@ def test_the_documented_ticket_model_checks_responses() -> None:
         steps = [(0, "next", None, answer, "ok", 2 * place, 2 * place + 1) for place, answer in enumerate(answers)]
         crashed = (1, "next", None, None, "info", 0, None)
         assert check(build([*steps, crashed]), names["ticket"]).validity == validity  # type: ignore[list-item]
+
 
 def test_the_examples_of_checks_in_python_run(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
@@ -120,15 +130,18 @@ def test_the_examples_of_checks_in_python_run(
     exec("".join(re.findall(r"```python\n(.*?)```", text, re.DOTALL)), {})
     assert "read x = 1" in capsys.readouterr().out
 
+
 def test_the_index_names_every_page_of_the_manual() -> None:
     index = ROOT / "docs/index.md"
     linked = re.findall(r"\]\(([^)#:]+\.md)\)", index.read_text())
     assert {index, *(index.parent / page for page in linked)} == {*PAGES}
 
+
 def test_the_table_of_findings_names_each_folder_with_a_report_and_a_script() -> None:
     named = re.findall(r"`([\w-]+)` \|$", (FINDINGS / "README.md").read_text(), re.MULTILINE)
     for file in ("README.md", "repeat.py"):
         assert sorted(path.parent.name for path in FINDINGS.glob(f"*/{file}")) == sorted(named)
+
 
 def test_the_first_screen_of_the_readme_gets_a_new_user_started() -> None:
     first_screen = "\n".join((ROOT / "README.md").read_text().splitlines()[:30])
@@ -141,11 +154,13 @@ def test_the_first_screen_of_the_readme_gets_a_new_user_started() -> None:
     ):
         assert expected in first_screen
 
+
 def test_the_planted_bugs_of_the_stores_are_counted_correctly() -> None:
     counts = {name: len(system(name).bugs) for name in ("primary_backup", "paxos", "sharded")}
     rows = re.findall(r"^\| `(\w+)` \|.*\| (\d+) \|", (ROOT / "docs/tutorial/stores.md").read_text(), re.MULTILINE)
     assert {name: int(count) for name, count in rows} == counts
     assert f"{sum(counts.values())} planted bugs" in (ROOT / "README.md").read_text()
+
 
 def test_each_argument_in_the_api_has_a_type_a_default_and_a_meaning() -> None:
     sections = dict(re.findall(r"### (\w+)\n(.*?)(?=\n#)", (ROOT / "docs/reference/api.md").read_text(), re.DOTALL))
@@ -153,7 +168,7 @@ def test_each_argument_in_the_api_has_a_type_a_default_and_a_meaning() -> None:
     assert "- **`groups`** (`Mapping[str, Tolerance]`, required): " in sections["FaultModel"]
     assert {"System", "Deployment", "FaultModel", "Node"} <= sections.keys()
     assert "| `set_timer(name, delay, *args)` |" in sections["Context"]
-    omitted = {"open_ended", "pins_operations", "holds", "traced", "sockets"}
+    omitted = {"open_ended", "pins_operations", "holds", "traced", "sockets", "default_groups"}
     for name in sections.keys() - {"Adapter", "Node", "ClientNode", "Context", "Storage", "Message", "Monitor"}:
         items = re.findall(r"^- \*\*`([\w*]+)`\*\*(.*?): (.*)", sections[name], re.MULTILINE)
         parameters = inspect.signature(getattr(splitbrain, name)).parameters
@@ -165,12 +180,14 @@ def test_each_argument_in_the_api_has_a_type_a_default_and_a_meaning() -> None:
             assert meaning, f"describe {argument} below Args: in the docstring of {name}"
             assert re.fullmatch(r" \(`.+`, (required|optional|default .+)\)", label) or argument.startswith("**")
 
+
 @pytest.mark.slow
 @pytest.mark.sample
 def test_the_generated_parts_are_current() -> None:
     # In a process of its own, because the generator imports the modules of a template.
     done = subprocess.run([sys.executable, ROOT / "docs/generate.py", "--check"], capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
+
 
 def test_the_invariant_of_the_manual_holds_for_raft_and_finds_two_leaders(monkeypatch: pytest.MonkeyPatch) -> None:
     section = (ROOT / "docs/reference/nodes.md").read_text().partition("## Invariants")[2]
@@ -184,12 +201,14 @@ def test_the_invariant_of_the_manual_holds_for_raft_and_finds_two_leaders(monkey
     broken = monitor.observe(monitor.observe({}, "start", leader, "s1"), "start", leader, "s2")
     assert broken == splitbrain.Broken("s1 and s2 both lead in term 4")
 
+
 def test_every_system_has_a_place_in_its_overview() -> None:
     overview, databases = (ROOT / "systems" / "README.md").read_text(), (ROOT / "docs/how-to/databases.md").read_text()
     for name, where in SYSTEMS.items():
         assert f"({where.partition(':')[0].rpartition('.')[2]}/README.md)" in overview, name
     for name, where in PROGRAMS.items():
         assert ".external." not in where or f"\n| `{name}` |" in databases, name
+
 
 @pytest.mark.slow
 @pytest.mark.parametrize("repository", ["", "https://example.org/somebody/splitbrain"])
