@@ -1,7 +1,8 @@
-"""Selects how servers reacted to a restart, a role change or disk errors: their rare log lines and file changes.
+"""Selects how servers reacted to a change or to disk errors: their rare log lines and file changes.
 
-For example, a deposed leader truncates its log. The call does not contain the lost value, so no other rule selects it.
-Lines count as alike if they differ only in words with digits, and file calls if their paths differ only in numbers.
+A *change* is a restart, a new role, or an administrative operation. For example, a deposed leader truncates its log.
+The call does not contain the lost value, so no other rule selects it. Lines count as alike if they differ only in words
+with digits, and file calls if their paths differ only in numbers.
 """
 
 import re
@@ -9,7 +10,7 @@ from collections import Counter
 from collections.abc import Collection, Hashable, Mapping
 from typing import Final, NamedTuple
 
-from splitbrain.nemesis.family import FILE_ERRORS, KILLS
+from splitbrain.nemesis.family import FILE_ERRORS, KILLS, OPERATIONS
 from splitbrain.nemesis.injection.file_points import DESTRUCTIVE_CALLS, without_numbers
 from splitbrain.support.units import SECOND
 
@@ -24,7 +25,7 @@ from .observed import ExternalTimeline
 from .refs import Selected
 
 REACTION_NS: Final = 10 * SECOND
-"""For this long after a restart or a role change, an event may be a reaction to it."""
+"""For this long after a change, an event may be a reaction to it."""
 MAX_OCCURRENCES: Final = 3
 """An event is rare if all servers together have at most this many that are alike."""
 MAX_LINES, MAX_CALLS = 3, 2
@@ -46,18 +47,24 @@ def reactions(observed: ExternalTimeline, faults: Collection[InjectedFault], unt
     for line in {(line.server, pattern_of(line)): line for line in errors}.values():
         yield refs.log(line), KeyEventReason("logged during the disk errors", IMPORTANT)
 
-    kills = (fault for fault in faults if fault.family in KILLS)
-    changes = [_Change(server, kill.stop) for kill in kills if kill.stop is not None for server in kill.targets]
+    changes = [_Change(server, time) for fault in faults if (time := _time_of(fault)) for server in fault.targets]
     roles = observed.previous_roles.items()
     changes += (_Change(span.server, span.start) for span, previous in roles if previous not in ("", span.role))
 
     lines = {line: pattern_of(line) for line in observed.logs if line.time <= until and not _NETWORK.search(line.text)}
     # A database logs dozens of rare lines at each start. Their words only decide which of them to show.
     for line in sorted(_rare(lines, changes), key=_innocence)[:MAX_LINES]:
-        yield refs.log(line), KeyEventReason("rare line after a restart or role change", IMPORTANT)
+        yield refs.log(line), KeyEventReason("rare line after a change of the server", IMPORTANT)
     calls = (call for call in observed.traffic.file_calls if call.call in DESTRUCTIVE_CALLS and call.time <= until)
     for call in _rare({call: (call.call, without_numbers(call.path)) for call in calls}, changes)[:MAX_CALLS]:
-        yield refs.file_call(call), KeyEventReason("rare file change after a restart or role change", IMPORTANT)
+        yield refs.file_call(call), KeyEventReason("rare file call after a change of the server", IMPORTANT)
+
+
+def _time_of(fault: InjectedFault) -> int | None:
+    """Return when the fault changed its servers, if it did. A kill ends with the restart."""
+    if fault.family in OPERATIONS:
+        return fault.start
+    return fault.stop if fault.family in KILLS else None
 
 
 def _rare[E: (LogLine, FileCall)](patterns: Mapping[E, Hashable], changes: Collection[_Change]) -> list[E]:
