@@ -40,7 +40,7 @@ def test_the_nodes_tutorial_builds_the_template(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.long_except("readme", "explore", "failures", "json", "workloads", "inference")
+@pytest.mark.long_except("readme", "explore", "json", "workloads", "inference")
 @pytest.mark.sample
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("name", SESSIONS)
