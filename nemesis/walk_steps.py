@@ -18,7 +18,7 @@ class WalkStep(Struct, frozen=True, omit_defaults=True, repr_omit_defaults=True)
     'valid'
 
     Args:
-        moves: The moves, separated by commas: see docs/reference/walks.md.
+        moves: The moves, separated by commas: see docs/reference/faults.md#walks.
         seed: Decides the step's own random choices.
         group: The group whose servers take part. By default, it is the one that serves the key in use.
     """
@@ -46,7 +46,7 @@ class WalkStep(Struct, frozen=True, omit_defaults=True, repr_omit_defaults=True)
 class CombinedStep(Struct, frozen=True, omit_defaults=True, repr_omit_defaults=True):
     """A way to write a step of a walk: it provokes an activity, interrupts it with a fault, and looks for damage.
 
-    docs/reference/walks.md#other-ways-to-write-a-step lists the activities, faults and sequels.
+    docs/reference/faults.md#other-ways-to-write-a-step lists the activities, faults and sequels.
 
     Args:
         activity: What the servers are made to do, such as `election`.

@@ -37,7 +37,7 @@ TOP_KEYS: Final = ("version", "name", "services", "volumes", "networks", "secret
 
 
 class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The key `x-splitbrain` at the top of the file. docs/reference/applications.md explains its keys."""
+    """The key `x-splitbrain` at the top of the file. docs/how-to/applications.md explains its keys."""
 
     environment: Variables = {}
     tests: str = ""

@@ -1,7 +1,7 @@
 """Finds the test programs of an application. A template is a folder of them, with the prefixes of Antithesis.
 
 `first_` programs run before the faults. Drivers and `anytime_` programs run during them, `eventually_` and `finally_`
-programs afterwards, and `helper_` files never. docs/reference/applications.md has the rules.
+programs afterwards, and `helper_` files never. docs/how-to/applications.md has the rules.
 """
 
 import os

@@ -1,6 +1,6 @@
 """The moves of a walk. Each is written once for all kinds of systems, and says what it needs.
 
-A move is a verb, perhaps with an argument: `isolate leader`. docs/reference/walks.md describes them.
+A move is a verb, perhaps with an argument: `isolate leader`. docs/reference/faults.md#walks describes them.
 """
 
 from collections.abc import Callable, Collection, Mapping

@@ -32,7 +32,7 @@ class OwnClient(ClusterClient):
         except Exception as error:
             raise UsageError(f"client {name} cannot be constructed: {type(error).__name__}: {error}") from error
         if not hasattr(self._own, "connect"):
-            raise UsageError(f"client {name} has no method connect(site): see docs/reference/clusters.md")
+            raise UsageError(f"client {name} has no method connect(site): see docs/how-to/your-cluster.md")
         self.removes = hasattr(self._own, "remove")
         self._made_from = name, directory
         # This adapter starts no servers. It only carries the class's declarations: which exceptions mean a definite

@@ -109,7 +109,7 @@ def store(
             or Unknown. It may return `site.secrets`: see docs/reference/stores.md#start-steps.
         after_start: Called with each server's `Site` after `set_up` and each restart, until it succeeds.
         fail_on_log: Regular expressions for further log lines that fail the run: see
-            docs/reference/logs.md#add-patterns.
+            docs/reference/results.md#add-patterns.
         ignore_in_log: Regular expressions for logged reports that do not fail the run.
         unprivileged: True to run the servers as a non-root user.
         admin: Operations to inject as faults, by name: a request, a function of the server's `Site`, a pair whose

@@ -139,7 +139,8 @@ def _requested_families(test: Test, cluster: RunningCluster, supported: list[Fam
             raise UsageError(f"faults: {family} is refused: {cluster.refusals[verb]}")
         if verb not in UNDO:
             raise UsageError(f"faults: {family} needs containers: use a compose file or the docker recipe")
-        raise UsageError(f"faults: {family} needs the commands {verb} and {UNDO[verb]}: see docs/reference/clusters.md")
+        problem = f"faults: {family} needs the commands {verb} and {UNDO[verb]}"
+        raise UsageError(f"{problem}: see docs/how-to/your-cluster.md")
 
     # Naming `kill` accepts a possible risk. If a kill is certain to destroy data, it also needs `--disposable`.
     if "kill" in requested and cluster.kill_risk and cluster.kill_risk.is_certain and not test.disposable:
