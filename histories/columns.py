@@ -24,6 +24,9 @@ NO_TIME: Final = -(2**63)
 OUTCOMES: Final[tuple[Outcome, ...]] = ("ok", "fail", "info")
 """The `outcome` column holds indices into this tuple."""
 
+type Lines = tuple[array[int], array[int]]
+"""The line numbers of a file's invocations, and of their completions (0 if missing)."""
+
 
 class Columns(Struct, frozen=True, dict=True):
     """The operations of a history in invocation order, with one array per field of `Operation`.
@@ -46,8 +49,7 @@ class Columns(Struct, frozen=True, dict=True):
     node: array[int]
     error: array[int]
     values: Sequence[Value]
-    lines: tuple[array[int], array[int]] | None = None
-    """The source line numbers of the invocations and completions (0 if missing), if the reader recorded them."""
+    lines: Lines | None = None
 
     @classmethod
     def of(cls, operations: Sequence[Operation]) -> Columns:

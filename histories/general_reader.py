@@ -116,12 +116,12 @@ def _read_fast(name: str, data: bytes, format: str, options: Options) -> tuple[H
         return None, False
     frame = frame_of(name, data)
     plain = plain_history(frame.records, format, options)
-    history = plain or read_by_sample(name, frame.records, format, options)
+    history = plain or _read_by_sample(name, frame.records, format, options)
     history = frame.applied_to(history) if history else None
     return history, history is not None and not plain
 
 
-def read_by_sample(name: str, data: bytes, format: str, options: Options) -> History | None:
+def _read_by_sample(name: str, data: bytes, format: str, options: Options) -> History | None:
     """Read a large file natively, with a mapping inferred from a sample. Return None if that is not possible."""
     if not NATIVE or len(data) < MIN_SAMPLED_BYTES:
         return None

@@ -19,7 +19,7 @@ from splitbrain.support.loading import resolve
 
 from .argument_errors import argument_error, conversion_advice
 from .column_functions import time_range
-from .columns import OUTCOMES, Columns
+from .columns import OUTCOMES, Columns, Lines
 from .event import Event, NemesisEvent
 from .field_mapping import COUNT, FieldMapping, Options, RawOption
 from .labels import NO_LABELS, Labels
@@ -282,6 +282,10 @@ class History:
         return ColumnarHistory._unchecked(**self._metadata(), columns=columns).with_warnings(
             (*self.warnings, *warnings)
         )
+
+    def with_lines(self, lines: Lines | None) -> History:
+        """Return a copy with these line numbers."""
+        return self._with(columns=replace(self.columns, lines=lines))
 
     def with_warnings(self, warnings: Iterable[str]) -> History:
         """Return a copy with its warnings replaced."""

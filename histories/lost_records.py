@@ -27,21 +27,13 @@ _SETTLED_OPERATIONS: Final = 100
 
 
 def with_lost_records(
-    history: History,
-    line: LastLine,
-    data: bytes,
-    fields: Callable[[], Record],
-    files: int = 1,
-    lines: Callable[[], Sequence[int]] = tuple,
+    history: History, line: LastLine, data: bytes, fields: Callable[[], Record], files: int = 1
 ) -> History:
-    """Record that the `line` of `data` was ignored. `fields` returns its readable fields.
-
-    `lines` returns the line of each operation, if the history's reader has not recorded them.
-    """
+    """Record that the `line` of `data` was ignored. `fields` returns its readable fields."""
     history = history.with_source(last_line=line)
     if files == 1 and _shows_pending_operations(history, data):
         return history
-    complete_before = partial(_complete_before, history, fields, files, lines)
+    complete_before = partial(_complete_before, history, fields, files)
     truncation = Truncation(line.location, complete_before, line.is_doubtful)
     return history.with_source(truncation=truncation)
 
@@ -67,9 +59,7 @@ def _shows_pending_operations(history: History, data: bytes) -> bool:
     return mapping.format in ("events", "elle", "jepsen", "jepsen-log") and b"invoke" in data
 
 
-def _complete_before(
-    history: History, fields: Callable[[], Record], files: int, read_lines: Callable[[], Sequence[int]]
-) -> int | None:
+def _complete_before(history: History, fields: Callable[[], Record], files: int) -> int | None:
     """Return the earliest time at which a client began its last operation, or None if that is no limit."""
     has_sequential_clients = not history.labels.anonymous and not history.source.process_splits.while_open[0]
     if history.reading is None or not has_sequential_clients or history.labels.times in ("positions", "none"):
@@ -79,8 +69,7 @@ def _complete_before(
     if files > 1:  # If each client has its own file, none is missing.
         is_bounded = len(last_calls) == files
     else:
-        lines = columns.lines[0] if columns.lines else read_lines()
-        has_all_clients = len(lines) == len(history) and not _may_lack_clients(history, lines)
+        has_all_clients = columns.lines is not None and not _may_lack_clients(history, columns.lines[0])
         is_bounded = has_all_clients and _has_known_client(history, fields())
     return min(last_calls.values()) if is_bounded and len(last_calls) > 1 else None
 

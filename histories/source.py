@@ -23,8 +23,6 @@ class LastLine(Struct, frozen=True):
     """The line, for messages."""
     is_ignored: bool = True
     is_doubtful: bool = False
-    start: int | None = None
-    """The offset from which the file was not read, if known."""
     last_word: str = ""
     """The last field of a doubtful line that counts, if it is a single word."""
 
@@ -35,7 +33,7 @@ class Truncation(Struct, frozen=True):
     location: str
     """The truncated line, for messages."""
     complete_before: Callable[[], int | None] | None = None
-    """Returns a time before which no lost operation began, if one is known. It may have to read the file again."""
+    """Returns a time before which no lost operation began, if one is known."""
     is_doubtful: bool = False
     """Whether the file may be complete after all, because only its final line break is visibly missing."""
 

@@ -5,7 +5,7 @@ visibly truncated, or that causes an error, is ignored with a warning. Any other
 read again `WITHOUT_LAST_LINE` or `WITH_ENDING`, so that the check can tell whether its verdict depends on that line.
 """
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Final
 
@@ -16,7 +16,6 @@ from splitbrain.errors import HistoryError, NoTimesError
 from .field_mapping import NO_OPTIONS, Options
 from .formats.last_line import OpenLine, ends_with_latest_time, open_line, whole_fields
 from .history import History
-from .line_numbers import lines_in
 from .lost_records import with_lost_records
 from .source import LastLine
 
@@ -48,11 +47,6 @@ def read_whole_lines(contents: Contents, read: Callable[[Contents, Options], His
         raise (error if isinstance(error, NoTimesError) or not has_doubts else first_error) from None
 
 
-def _lines_before(path: str, data: bytes, line: OpenLine) -> Sequence[int]:
-    """Return the line of each operation before the open one."""
-    return lines_in(path, data[: line.start], None, NO_OPTIONS)[0]
-
-
 class _Files(Struct, frozen=True):
     """The files of one history, and the open last `lines` of some."""
 
@@ -82,9 +76,8 @@ class _Files(Struct, frozen=True):
         if ignored:
             path = next(iter(ignored))
             data, line = self.contents[path], self.lines[path]
-            last_line = LastLine(self._location(path), is_doubtful=not any(ignored.values()), start=line.start)
-            fields, lines = partial(whole_fields, data, line), partial(_lines_before, path, data, line)
-            history = with_lost_records(history, last_line, data, fields, len(self.contents), lines)
+            last_line = LastLine(self._location(path), is_doubtful=not any(ignored.values()))
+            history = with_lost_records(history, last_line, data, partial(whole_fields, data, line), len(self.contents))
         if doubtful:
             word = self.lines[doubtful[0]].last_word if len(self.contents) == 1 else ""
             last_line = LastLine(self._location(doubtful[0]), is_ignored=False, is_doubtful=True, last_word=word)

@@ -2,8 +2,8 @@ from array import array
 from collections.abc import Sequence
 
 Arrays = tuple[array[int], ...]
-# The columns as arrays, in the field order of histories.columns.Columns; the offsets of other lines (type `q`); and the
-# values as one JSON list.
+# The columns as arrays, in the field order of histories.columns.Columns; the lines of the invocations and completions;
+# the offsets of other lines (type `q`); and the values as one JSON list.
 Columns = tuple[array[int] | bytes, ...]
 # The number of operations that were moved to new processes, and the line and process of the first.
 Split = tuple[int, int, int]
@@ -13,7 +13,7 @@ Continued = bytes
 # operation; the number of connect errors; whether the order is coarse; and the continued processes.
 Foreign = tuple[Columns, bytes, Split, Split, int, int, Continued]
 # `_NativeJepsen` in formats/known_formats.py names and describes these fields.
-Jepsen = tuple[Columns, Split, Split, bytes, bytes, str, int, Continued, tuple[bytes, bytes]]
+Jepsen = tuple[Columns, Split, Split, bytes, bytes, str, int, Continued]
 
 # For column_functions.py, which documents the type code of each array.
 def keep_freed_memory() -> None: ...

@@ -44,6 +44,8 @@ PyObject* columns_of(Rows& rows, const std::string& values_json, const std::vect
                    move_to_array(rows.completed),
                    move_to_array(rows.node),
                    move_to_array(rows.error),
+                   move_to_array(rows.invocation_lines),
+                   move_to_array(rows.completion_lines),
                    Ref(bytes_of(other_lines)),
                    Ref(PyBytes_FromStringAndSize(values_json.data(), static_cast<Py_ssize_t>(values_json.size())))};
     Ref tuple(PyTuple_New(std::size(items)));
@@ -77,11 +79,10 @@ PyObject* to_python(JepsenReader<is_json>& reader, Text data) {
     const std::string values_json = reader.json_list(data);
     std::string unknown_fields;
     for (const Text name : reader.unknown_fields) (unknown_fields += name) += ' ';
-    return Py_BuildValue("NNNNNsiN(NN)", columns_of(reader.rows, values_json, reader.other_lines),
+    return Py_BuildValue("NNNNNsiN", columns_of(reader.rows, values_json, reader.other_lines),
                          summary_of(reader.processes.after_unknown), summary_of(reader.processes.while_pending),
                          bytes_of(reader.has_output_field), bytes_of(reader.unconverted), unknown_fields.c_str(),
-                         reader.has_times | reader.has_keys << 1, bytes_of(reader.processes.fresh_process_owners()),
-                         move_to_bytes(reader.invocation_lines), move_to_bytes(reader.completion_lines));
+                         reader.has_times | reader.has_keys << 1, bytes_of(reader.processes.fresh_process_owners()));
 }
 
 // Reads the buffer from an offset. Returns an empty tuple if the input needs Python's general reader.

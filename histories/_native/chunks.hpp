@@ -4,6 +4,8 @@
 // The chunks depend only on the file, so the result is the same for any number of threads.
 #pragma once
 
+#include <algorithm>
+
 #include "../../splitbrain/support/ordered_tasks.hpp"
 #include "interned.hpp"
 
@@ -47,12 +49,13 @@ struct ParsedChunk {
     }
 };
 
-// Calls `body(parsed, line, ids)` in order for each non-blank line from the offset `begin` on, which is in line 1.
+// Calls `body(parsed, line, ids)` in order for each non-blank line from the offset `begin` on.
 // `parsed` is the result of `Parser::parse(text, list)`, and `ids` maps the indices in that list to ids in `texts`.
 template <class Parser, class Body>
 void for_each_line(Text data, size_t begin, const Threads& threads, InternTable& texts, Body body) {
-    const std::vector<Text> chunks = chunks_of(data.substr(std::min(begin, data.size())));
-    int64_t first_line = 1;
+    const Text skipped = data.substr(0, begin);
+    const std::vector<Text> chunks = chunks_of(data.substr(skipped.size()));
+    int64_t first_line = 1 + std::count(skipped.begin(), skipped.end(), '\n');
     const auto parse = [&](Task task) { return ParsedChunk<Parser>(data, chunks[task.index]); };
     run_in_order(chunks.size(), threads, parse, [&](const ParsedChunk<Parser>& chunk) {
         const TextIds ids = texts.intern_all(chunk.texts);

@@ -29,13 +29,7 @@ void without_gil(Body body) {
     PyEval_RestoreThread(state);
 }
 
-// Frees each column as soon as it is copied, so that the next copy can use its memory.
-template <class Element>
-PyObject* move_to_bytes(std::vector<Element>& column) {
-    return bytes_of(std::exchange(column, {}));
-}
-
-// The same as an `array.array`, which saves Python a second copy.
+// Copies a column to an `array.array` and frees it at once, so that the next copy can use its memory.
 template <class Element>
 Ref move_to_array(std::vector<Element>& column) {
     std::vector<Element> elements = std::exchange(column, {});

@@ -138,12 +138,12 @@ private:
         if (event.kind == Event::invocation) {
             require(f_id != 0 && pending.size() < max_pending);
             pending.push_back(rows.size());
-            rows.invoke(processes.acquire(client, line), timestamp, f_id, key_id, value_id, node_id);
+            rows.invoke(line, processes.acquire(client, line), timestamp, f_id, key_id, value_id, node_id);
             return;
         }
         const auto completed = find_invocation(pending, f_id, key_id);
         const auto row = static_cast<size_t>(*completed);
-        rows.complete(*completed, timestamp, event.outcome, event.outcome == ok ? value_id : 0, error_id);
+        rows.complete(line, *completed, timestamp, event.outcome, event.outcome == ok ? value_id : 0, error_id);
         // After an unknown outcome the operation may still be running, so its process number is never reused.
         if (event.outcome == info)
             processes.retire(client);
@@ -247,6 +247,7 @@ private:
         const size_t size = records_.size();
         for (auto* column : {&rows.f, &rows.key, &rows.input, &rows.output, &rows.node, &rows.error})
             column->resize(size);
+        rows.invocation_lines.resize(size);
         rows.invoked.resize(size);
         rows.completed.resize(size);
         rows.outcome.resize(size);
@@ -260,6 +261,7 @@ private:
             rows.input[row] = record.input;
             rows.output[row] = has_returned ? record.output : 0;
             rows.node[row] = record.node;
+            rows.invocation_lines[row] = record.line;
             rows.invoked[row] = record.call;
             rows.completed[row] = record.ret;
             rows.outcome[row] = has_returned ? ok : info;

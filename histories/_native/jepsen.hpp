@@ -24,8 +24,6 @@ public:
     std::vector<int64_t> other_lines;
     // For each row, whether its output came from an explicit `output` field.
     std::vector<uint8_t> has_output_field;
-    // For each row, the line of its invocation, and of its completion or 0.
-    std::vector<int32_t> invocation_lines, completion_lines;
     // The distinct names of unrecognized fields.
     std::vector<Text> unknown_fields;
     // Whether the file has timestamps, and whether it has a key field.
@@ -200,11 +198,9 @@ private:
             // The client abandoned its previous operation, so it continues under a new process number.
             if (pending->second >= 0) processes.retire(client);
             pending->second = rows.size();
-            rows.invoke(processes.acquire(client, line), timestamp, f_id, key_id, intern(values[value]),
+            rows.invoke(line, processes.acquire(client, line), timestamp, f_id, key_id, intern(values[value]),
                         intern(values[node]));
             has_output_field.push_back(0);
-            invocation_lines.push_back(static_cast<int32_t>(line));
-            completion_lines.push_back(0);
             intern(values[error]);
             return;
         }
@@ -218,11 +214,10 @@ private:
         const bool has_error = !values[error].empty() && values[error] != (is_json ? "null" : "nil");
         const bool value_is_error = result != ok && !has_error && !values[value].empty() && values[value][0] == ':';
         const int32_t value_id = intern(values[value]), error_id = intern(values[value_is_error ? value : error]);
-        completion_lines[row] = static_cast<int32_t>(line);
         has_output_field[row] = !values[output].empty();
         int32_t output_id = result == ok ? value_id : 0;
         if (has_output_field[row]) output_id = intern(values[output]);
-        rows.complete(pending->second, timestamp, result, output_id, error_id);
+        rows.complete(line, pending->second, timestamp, result, output_id, error_id);
         if (result == info)
             processes.retire(client);
         else

@@ -17,7 +17,7 @@ public:
     void read(Text data, size_t begin, const Threads& threads) {
         const auto add_line = [&](const std::optional<Event>& event, Line line, const TextIds& ids) {
             if (event)
-                add_event(*event, ids);
+                add_event(*event, line.number, ids);
             else
                 other_lines.insert(other_lines.end(), {line.begin, line.end});
         };
@@ -64,14 +64,15 @@ private:
         }
     };
 
-    void add_event(const Event& event, const TextIds& ids) {
+    void add_event(const Event& event, int64_t line, const TextIds& ids) {
         uint8_t& busy = busy_flag(event.process);
         if (event.is_invocation) {
             require(event.operation == rows.size() && !busy);
             busy = 1;
-            rows.invoke(event.process, event.time, ids[event.f], ids[event.key], ids[event.input], ids[event.node]);
+            rows.invoke(line, event.process, event.time, ids[event.f], ids[event.key], ids[event.input],
+                        ids[event.node]);
         } else {
-            rows.complete(event.operation, event.time, event.outcome, ids[event.output], ids[event.error]);
+            rows.complete(line, event.operation, event.time, event.outcome, ids[event.output], ids[event.error]);
             require(rows.process[static_cast<size_t>(event.operation)] == event.process);
             if (event.outcome != info) busy = 0;  // After an unknown outcome, the process must not continue.
         }

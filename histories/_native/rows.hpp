@@ -33,11 +33,16 @@ public:
     std::vector<int64_t> process, invoked, completed;
     std::vector<int32_t> f, key, input, output, node, error, call, ret;
     std::vector<uint8_t> outcome;
+    // A missing completion has line 0. `completion_lines` is empty if each operation is a single record.
+    std::vector<int32_t> invocation_lines, completion_lines;
 
     int64_t size() const { return static_cast<int64_t>(process.size()); }
 
-    void invoke(int64_t process_id, int64_t time, int32_t f_id, int32_t key_id, int32_t input_id, int32_t node_id) {
-        require(size() < max_rows);
+    void invoke(int64_t line, int64_t process_id, int64_t time, int32_t f_id, int32_t key_id, int32_t input_id,
+                int32_t node_id) {
+        require(size() < max_rows && line <= INT32_MAX);
+        invocation_lines.push_back(static_cast<int32_t>(line));
+        completion_lines.push_back(0);
         process.push_back(process_id);
         invoked.push_back(time);
         completed.push_back(no_time);
@@ -53,10 +58,11 @@ public:
     }
 
     // Throws UnsupportedInput if the operation is already complete, or if it completes before its invocation.
-    void complete(int64_t operation, int64_t time, Outcome result, int32_t output_id, int32_t error_id) {
-        require(operation >= 0 && operation < size());
+    void complete(int64_t line, int64_t operation, int64_t time, Outcome result, int32_t output_id, int32_t error_id) {
+        require(operation >= 0 && operation < size() && line <= INT32_MAX);
         const auto row = static_cast<size_t>(operation);
         require(completed[row] == no_time && time != no_time && time >= invoked[row]);
+        completion_lines[row] = static_cast<int32_t>(line);
         completed[row] = time;
         output[row] = output_id;
         error[row] = error_id;

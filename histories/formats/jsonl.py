@@ -1,6 +1,7 @@
 """Our own format, `splitbrain`: a header, and then one event in each line. docs/reference/histories.md specifies it."""
 
-from collections.abc import Sequence
+from array import array
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import Annotated, Any, Final
@@ -100,27 +101,25 @@ def read(path: str, data: bytes) -> History:
             ).with_source(is_literal=header.literal, unresolved=header.unresolved)
 
     source.warnings += header.warnings
+    invocation_lines: dict[int, int] = {}  # by operation number
+    completion_lines: dict[int, int] = {}
+
+    def events() -> Iterator[Event]:
+        for event in map(_to_event, source.lines(_decode, number + 1)):
+            if not isinstance(event, NemesisEvent):
+                lines = invocation_lines if isinstance(event, Invocation) else completion_lines
+                lines[event.operation] = source.number
+            yield event
+
     try:
-        history = History.from_events(map(_to_event, source.lines(_decode, number + 1)), source.warnings)
+        history = History.from_events(events(), source.warnings)
     except HistoryError as error:  # the event at fault is the one that was read last
         raise source.error_here(error.reason) from None
     history = history.with_source(is_literal=header.literal, unresolved=header.unresolved)
-    if header.initial is None and not header.coarse:
-        return history
-    return replace(history, initial=to_value(header.initial), coarse=header.coarse)
-
-
-def operation_lines(path: str, data: bytes) -> tuple[list[int], list[int]]:
-    """Return the lines of the invocations, and of their `ok` completions (0 if none). Raises `HistoryError`."""
-    source = Source(path, data)
-    invocations, completions = {}, {}
-    for line in source.lines(_decode, first_line(data)[0] + 1):
-        operation_number = astuple(line)[0]
-        if isinstance(line, _Invoke):
-            invocations[operation_number] = source.number
-        elif isinstance(line, _Ok):
-            completions[operation_number] = source.number
-    return list(invocations.values()), [completions.get(number, 0) for number in invocations]
+    if header.initial is not None or header.coarse:
+        history = replace(history, initial=to_value(header.initial), coarse=header.coarse)
+    ends = array("i", [completion_lines.get(operation, 0) for operation in invocation_lines])
+    return history.with_lines((array("i", invocation_lines.values()), ends))
 
 
 def _to_event(line: _Line) -> Event:

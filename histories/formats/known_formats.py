@@ -254,7 +254,6 @@ class _NativeJepsen(NamedTuple):
     flags: int
     """1 if all events have times, plus 2 if some have keys."""
     continued: bytes  # See `_continued_processes`.
-    lines: tuple[bytes, bytes] | None = None
 
     @property
     def unused(self) -> list[str]:
@@ -271,8 +270,7 @@ def _from_jepsen(native_result: Any, data: bytes, format: str) -> tuple[History,
     # Fill in the values that native code left to the EDN parser, because JSON cannot express them.
     for number, form in zip(spans[::3], edn.read("", 1, "\n".join(texts)), strict=True):
         values[number] = to_value(forms.value_of(form))
-    lines = result.lines and (array("i", result.lines[0]), array("i", result.lines[1]))
-    columns = _normalized(replace(columns, values=values, lines=lines), result.after_unknown)
+    columns = _normalized(replace(columns, values=values), result.after_unknown)
     has_times = result.flags & 1
     has_keys = result.flags & 2
     if format == "elle" and has_times and min(columns.invoked) >= SECOND:  # These may be Unix times in another unit.

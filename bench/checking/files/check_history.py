@@ -40,7 +40,7 @@ from splitbrain.histories import files, initial
 from splitbrain.histories.field_mapping import COUNT, NO_OPTIONS, Ambiguity, FieldMapping, Options, require_effect
 from splitbrain.histories.history import History
 from splitbrain.histories.jepsen_store import file_of, store_of
-from splitbrain.histories.line_numbers import MAX_REREAD_BYTES, LineNumbers
+from splitbrain.histories.line_numbers import line_of
 from splitbrain.histories.source import Truncation
 from splitbrain.histories.store import load_content
 from splitbrain.histories.time_limit import RECORDS_PER_CHECK, OutOfTimeError, time_limit
@@ -95,7 +95,7 @@ def check_history(
     clock = Deadline(budget)
     try:
         with time_limit(budget.seconds):
-            history, content = _load(file, options)
+            history = _load(file, options)
     except OutOfTimeError:
         reason = f"timed out while reading the file: increase {TIME_OPTION}"
         yield unknown_result(History(), options, budget, name or source, reason)
@@ -113,12 +113,11 @@ def check_history(
     if history.reading and not _may_be_reread(history, history.reading, options):
         history = history.with_source(file=None)  # The file's bytes need not be kept.
     check = _Check(replace(options, store=store_of(file, history.reading)), budget, name or source, run_of(file))
-    lines = LineNumbers(history, file, options.format, options.read_options, content)
     try:
         for result in check.confirmed_results(history):
-            yield result if check.run_dir else with_culprit_lines(result, lines)
+            yield result if check.run_dir else with_culprit_lines(result, history)
     except OperationError as error:
-        line = lines.of(error.operation, completion=isinstance(error, InvalidResponseError))
+        line = line_of(history, error.operation, completion=isinstance(error, InvalidResponseError))
         raise (error if line is None else error.at(file, line)) from None
 
 
@@ -141,11 +140,9 @@ def _may_be_reread(history: History, mapping: FieldMapping, options: CheckOption
     )
 
 
-def _load(file: str, options: CheckOptions) -> tuple[History, bytes | None]:
-    """Load a history. Also return the content for line numbers, if it is short and not that of an ordinary file."""
+def _load(file: str, options: CheckOptions) -> History:
     data = files.read(file)  # A pipe can be read only once.
-    history = load_for_level(partial(load_content, file, data, options.format), options)
-    return history, None if os.path.isfile(file) or len(data) >= MAX_REREAD_BYTES else data
+    return load_for_level(partial(load_content, file, data, options.format), options)
 
 
 class _Check(Struct, frozen=True):

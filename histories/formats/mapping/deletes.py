@@ -40,7 +40,7 @@ def rewrite_deletes(mapping: FieldMapping, history: History) -> History:
     operations = [*map(reworded, history)]
     if not has_tags and any(op.f == "delete-if" for op in operations):
         operations = [_without_tag(op, names.get(op.f, op.f)) for op in operations]
-    return history.with_operations(operations)
+    return history.with_operations(operations).with_lines(history.columns.lines)
 
 
 def _without_tag(operation: Operation, kind: str) -> Operation:

@@ -53,9 +53,9 @@ def read_ours(data: bytes, begin: int) -> tuple[Columns, list[bytes]] | None:
 
 def to_columns(raw: Sequence[Any], decode: Callable[[bytes], Sequence[Any]] | None = None) -> Columns:
     """Build `Columns` from the native reader's raw arrays. `decode` replaces `decoded_values`. Raises `NOT_PLAIN`."""
-    # `raw` has the columns in the field order of `Columns`, then the byte ranges of the other lines, and then all
-    # values as a JSON list.
-    fields: list[Any] = [*raw[:-2], (decode or decoded_values)(raw[-1])]
+    *fields, invocation_lines, completion_lines, _, values = raw
+    lines = invocation_lines, completion_lines or invocation_lines  # In the format `paired`, they are the same.
+    fields += (decode or decoded_values)(values), lines
     return Columns(*fields)
 
 

@@ -59,8 +59,8 @@ def test_generated_records_have_no_line(text, tmp_path):
 def test_a_long_file_in_a_known_format_has_the_line(tmp_path):
     records = (
         {"client": 0, "op": f, "in" if f == "write" else "out": value, "call": 2 * time, "return": 2 * time + 1}
-        for time, (f, value) in enumerate([("write", 1)] * 10_000 + STEPS)
+        for time, (f, value) in enumerate([("write", 1)] * 60_000 + STEPS)
     )
     (tmp_path / "history").write_text("\n".join(map(json.dumps, records)))
     (evidence,) = check(tmp_path / "history").evidence
-    assert evidence.line == 10_003
+    assert evidence.line == 60_003
