@@ -35,8 +35,11 @@ MAX_INITIAL_VALUES: Final = 4
 RECHECK_TIMEOUT_SECONDS: Final = 0.1
 """The time limit, in seconds, for rechecking a counterexample under another model."""
 
-MAX_KEY_SHARE: Final = 0.05
-"""A key with a larger share of the operations takes longer to check as objects than all keys take as columns."""
+MAX_KEY_SHARES: Final = dict.fromkeys(SINGLE_VALUE_MODELS, 0.05) | {"mutex": 0.5, "reentrant-mutex": 0.5}
+"""The largest share of the operations for which a key is checked before the others, by model.
+
+The limit is low for the models that check all keys as columns, because a single key is checked as objects.
+"""
 
 WEAKER_MODELS: Final = {
     "mutex": ("mutex:anybody", "reentrant-mutex"),
@@ -76,10 +79,8 @@ def find_accepting_model(history: History, model: Model, verdict: Verdict, budge
 
 def _rejects_key(model: Model, history: History, key: Value, budget: Budget) -> bool:
     """Return whether one key rules out a model with independent keys, which saves checking the others."""
-    if model.name.partition(":")[0] not in SINGLE_VALUE_MODELS:
-        return False
     rows = rows_on(history, [key])
-    if not 0 < len(rows) <= MAX_KEY_SHARE * len(history):
+    if not 0 < len(rows) <= MAX_KEY_SHARES.get(model.name.partition(":")[0], 0) * len(history):
         return False
     return _validity(model, history.with_operations(history.at(rows)), budget) is Validity.INVALID
 

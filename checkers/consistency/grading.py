@@ -6,9 +6,10 @@ Sequential consistency involves all keys. The constants below limit work instead
 
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
-from itertools import accumulate
+from itertools import accumulate, chain
 from typing import Final, cast
+
+from msgspec import Struct
 
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
@@ -49,8 +50,7 @@ MAX_EXPLAINED_VIOLATIONS: Final = 2
 _DOUBTFUL_CLIENTS: Final = "most operations have a guessed client of their own"
 
 
-@dataclass(frozen=True)
-class Graded:
+class Graded(Struct, frozen=True):
     """The weaker guarantees that a non-linearizable history still meets.
 
     Attributes:
@@ -71,7 +71,7 @@ class Graded:
     left_out: int = 0
     traced: int = 0
     untraced: int = 0
-    guarantees: Mapping[str, str] = field(default_factory=dict)
+    guarantees: Mapping[str, str] = {}
     broken: tuple[SessionViolation, ...] = ()
     staleness: tuple[Staleness, ...] = ()
     repeated: int = 0
@@ -107,7 +107,7 @@ def _check_weaker_levels(history: History, model: Model, suspects: Collection[Va
 
     registers: Sequence[Versions] = ()
     if model.access is not None:
-        selected = History(tuple(operation for operations in by_key.values() for operation in operations))
+        selected = history.with_operations(chain.from_iterable(by_key.values()))
         registers = versions(model, selected)
     graphs = {register.key: (register, version_graph(register)) for register in registers}
     violations: list[SessionViolation] = []
@@ -180,7 +180,7 @@ def _check_sequential(
         return Sequential(Validity.UNKNOWN, f"more than {MAX_OPERATIONS:,} operations")
     registers: Mapping[Value, tuple[Versions, VersionGraph]] = {}
     if model.access is not None:
-        others = History(tuple(each for each in history.operations if model.partition(each) not in known))
+        others = history.filter(lambda each: model.partition(each) not in known)
         registers = {each.key: (each, version_graph(each)) for each in versions(model, others)} | dict(known)
     limit = MAX_CONFIGURATIONS if len(history) <= MAX_SEARCHED_OPERATIONS else 0
     return decide(model, history.operations, registers, configurations=limit, cells=MAX_PRECEDENCE_CELLS)

@@ -16,8 +16,9 @@ the order of those values. `access[index]` has the values that an operation read
 """
 
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
 from typing import Final, Literal
+
+from msgspec import Struct
 
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
@@ -26,7 +27,6 @@ from ..checker import Budget, Checker
 from ..linearizability.remaining_budget import Deadline
 from ..models.model import ANY, Model
 from ..models.values import on_key
-from ..orders.interleaving import interleave
 from ..orders.saturation import MAX_CLOCK_CELLS, Link, Saturation, saturate
 from ..orders.sequential_orders import guess, is_sequential
 from ..orders.version_graph import ALL_GUARANTEES, ALWAYS, VersionGraph, version_graph
@@ -35,6 +35,7 @@ from ..signatures import Signature, Signatures
 from ..time_limit import TooLongError, time_limit
 from ..verdict import Validity, Verdict
 from .sessions import describe_violation, find_violations
+lazy from ..orders.interleaving import interleave
 
 DEFAULT_MAX_CONFIGURATIONS: Final = 20_000
 """The default limit on the configurations that the search visits."""
@@ -42,8 +43,7 @@ DEFAULT_MAX_CONFIGURATIONS: Final = 20_000
 Scope = Literal["all keys", "one key"]
 
 
-@dataclass(frozen=True)
-class Sequential:
+class Sequential(Struct, frozen=True):
     """The result of a sequential consistency check.
 
     Attributes:
@@ -214,8 +214,7 @@ def _indexes(operations: Sequence[Operation]) -> tuple[int, ...]:
     return tuple(operation.index for operation in operations)
 
 
-@dataclass(frozen=True)
-class _SequentialChecker:
+class _SequentialChecker(Struct, frozen=True):
     model: Model
     name: str = "sequential"
 

@@ -55,7 +55,7 @@ from ..signatures import Signature, Signatures
 from ..ties import allows_for_ties
 from ..time_limit import in_time, time_limited
 from ..verdict import Validity, Verdict
-from .ambiguous_reads import Finding, decide, violation
+lazy from .ambiguous_reads import Finding, decide, violation
 
 Order = Literal["any", "real-time"]
 """The version orders that a violation rules out: all, or those that respect real time between writes.

@@ -7,7 +7,7 @@ from .info import Annotation, LinearizationInfo, Partition
 from .model import Model, NondeterministicModel
 from .result import CheckResult, Statistics
 from .unknown import UnknownOutput
-from .visualization import visualize, visualize_path
+lazy from .visualization import visualize, visualize_path
 
 __version__ = "0.1.0"
 

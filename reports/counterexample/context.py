@@ -1,8 +1,9 @@
 """The facts from which an anomaly's message is built."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from typing import Final
+
+from msgspec import Struct
 
 from splitbrain.checkers.verdict import VanishedWrite
 from splitbrain.histories.operation import Operation, Value
@@ -15,8 +16,7 @@ MAX_OBSERVERS: Final = 30
 """The maximum number of operations whose observed values are compared. Few counterexamples have more."""
 
 
-@dataclass(frozen=True)
-class AnomalyContext:
+class AnomalyContext(Struct, frozen=True):
     """An anomaly with its counterexample.
 
     Attributes:

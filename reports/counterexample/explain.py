@@ -18,8 +18,10 @@ operations without the parts that the violation does not need.
 import re
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from copy import replace
 from typing import Final
+
+from msgspec import Struct
 
 from splitbrain.checkers.linearizability.counterexample.other_keys import ANOTHER_KEY, write_to_another_key
 from splitbrain.checkers.models.model import UNNAMED
@@ -30,16 +32,16 @@ from splitbrain.histories.operation import Operation
 from splitbrain.histories.selection import concerning, on_key, with_indexes
 
 from ..formatting.clients import client_names, with_client_names
-from ..formatting.fault_spans import Span, active, describe_series, describe_span, spans
 from ..formatting.implied_values import READS, WRITERS, attempted_value, expected_base, refused
 from ..formatting.implied_values import observed_value as shown_by
 from ..formatting.text import error_of, format_key, format_response, format_value, keyed_request, request
 from ..formatting.times import TimeFormat, format_of
 from .context import AnomalyContext
-from .cycles import cycle_svg
 from .glossary import meaning_of
 from .messages import headline
-from .stuck_point import state_lines, stuck_headline
+lazy from ..formatting.fault_spans import Span, active, describe_series, describe_span, spans
+lazy from .cycles import cycle_svg
+lazy from .stuck_point import state_lines, stuck_headline
 
 MAX_ROWS: Final = 40
 """The maximum number of operations shown per counterexample."""
@@ -60,8 +62,7 @@ _NUMBERED: Final = re.compile(r'"(?:[^"\\]|\\.)*"|\boperations? ([0-9]{1,18}(?:,
 """Matches `operation 3` and `operations 3, 7`. It also consumes quoted strings, so that their content is skipped."""
 
 
-@dataclass(frozen=True)
-class OperationRow:
+class OperationRow(Struct, frozen=True):
     """A formatted operation of the counterexample. `culprit` marks the one to look at first."""
 
     index: int
@@ -75,8 +76,7 @@ class OperationRow:
     """The name by which the explanation refers to the operation, such as `T1`, if any."""
 
 
-@dataclass(frozen=True)
-class Explanation:
+class Explanation(Struct, frozen=True):
     """A formatted counterexample.
 
     Attributes:
@@ -339,6 +339,8 @@ def _allowed_writes(evidence: Evidence, scope: Sequence[Operation]) -> Iterator[
         return
     values = (value for op in evidence.operations for value in (attempted_value(op), shown_by(op)) if value)
     unlisted_responses = set(evidence.answers) - {format_value(known.value) for known in values}
+    if not unlisted_responses:
+        return
     writes = (op for op in scope if not refused(op) and not culprit.precedes(op))
     last_writes = {format_value(written.value): write for write in writes if (written := attempted_value(write))}
     yield from (write for text, write in last_writes.items() if text in unlisted_responses)

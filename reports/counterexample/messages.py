@@ -35,8 +35,8 @@ from ..formatting.implied_values import (
 )
 from ..formatting.text import format_key, format_response, format_value, noun, request
 from . import collection_messages
-from .cas_chains import skipped_write
 from .context import MAX_OBSERVERS, AnomalyContext
+lazy from .cas_chains import skipped_write
 
 MAX_SEARCHED_CHARS: Final = 2_000
 """Values with more characters are not searched for duplicate appends."""

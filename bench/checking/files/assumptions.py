@@ -9,16 +9,13 @@ A valid history confirms the assumptions about its model and its initial values,
 from collections.abc import Iterator
 from typing import Any, Final
 
-from splitbrain.checkers import transactions
 from splitbrain.checkers.consistency.clients import doubtful_client_fields
-from splitbrain.checkers.models.bank_reads import may_have_partial_reads
 from splitbrain.checkers.models.catalogue import split_bank_argument
 from splitbrain.checkers.models.initial_values import SINGLE_VALUE_MODELS
 from splitbrain.checkers.models.model_inference import may_have_versions
 from splitbrain.checkers.models.operation_names import functions
 from splitbrain.checkers.models.values import canonical, is_default
 from splitbrain.checkers.responses import STATUS_CODES
-from splitbrain.checkers.unread_writes import is_from_jepsen
 from splitbrain.checkers.verdict import Validity
 from splitbrain.histories.field_mapping import (
     Ambiguity,
@@ -29,12 +26,15 @@ from splitbrain.histories.field_mapping import (
     option_token,
 )
 from splitbrain.histories.formats.field_names import may_number_requests
-from splitbrain.histories.formats.inference.queues import PUT_AND_GET_SUBJECT, count_signs_of_a_queue
 from splitbrain.histories.history import History
 from splitbrain.histories.initial import as_json
 from splitbrain.histories.operation import BY_KEY, Value
-from splitbrain.histories.transactions.columns import READS
-from splitbrain.histories.transactions.open_reads import recorded
+lazy from splitbrain.checkers import transactions
+lazy from splitbrain.checkers.models.bank_reads import may_have_partial_reads
+lazy from splitbrain.checkers.unread_writes import is_from_jepsen
+lazy from splitbrain.histories.formats.inference.queues import PUT_AND_GET_SUBJECT, count_signs_of_a_queue
+lazy from splitbrain.histories.transactions.columns import READS
+lazy from splitbrain.histories.transactions.open_reads import recorded
 
 from .check_result import CheckResult
 from .options import CheckOptions

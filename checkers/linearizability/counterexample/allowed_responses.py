@@ -25,12 +25,12 @@ from splitbrain.histories.operation import Operation
 
 from ...models.model import ANY, Model, State
 from ...models.values import canonical, same
-from ...ties import first_processes
 from ...verdict import Evidence
 from ..partial_linearization.dead_end import return_of
 from ..prepare import relevant, simplify
 from ..remaining_budget import STEPS_PER_CLOCK_READ, Deadline
-from ..ties import overlap_ties
+lazy from ...ties import first_processes
+lazy from ..ties import overlap_ties
 
 MAX_RESPONSES: Final = 8
 """Maximum number of responses to report."""

@@ -16,12 +16,12 @@ from ...models.values import same
 from ...verdict import Evidence, PossibleState, StuckPoint
 from ..engines.engine import EngineResult
 from ..partial_linearization.dead_end import DeadEnd, Refusal, return_of
-from ..partial_linearization.find import LargeStateError, Order, longest_order
-from ..partial_linearization.state_text import expected_text, state_text
 from ..remaining_budget import Deadline
 from .allowed_responses import allowed_responses
 from .find import SMALL_OBJECT_OPERATIONS, evidence_for
 from .naming import MAX_CLASSIFIED_OPERATIONS
+lazy from ..partial_linearization.find import LargeStateError, Order, longest_order
+lazy from ..partial_linearization.state_text import expected_text, state_text
 
 MAX_UNNAMED_PROOF_OPERATIONS, MAX_NAMED_PROOF_OPERATIONS = 14, 40
 """A longer proof is explained by the dead end. The limit depends on whether its anomaly has a name."""

@@ -24,7 +24,6 @@ mutator if its result could differ without it. A *pending* operation has no `ret
 """
 
 from collections.abc import Hashable, Iterable, Mapping, Sequence
-from itertools import chain
 from math import inf
 
 from splitbrain.histories.operation import Operation
@@ -97,7 +96,7 @@ def _is_nothing_missed(
     hidden_from_all = min(hidden_until.values(), default=inf)
     present = {operation.index for operation in forms}
     observers_by_mark: dict[Hashable, list[Operation]] = {}
-    for observer in observers:
+    for observer in sorted(observers, key=lambda each: hidden_until[each.index]):
         for mark in model.marks(observer).needs:
             observers_by_mark.setdefault(mark, []).append(observer)
     for operation in operations:
@@ -107,9 +106,10 @@ def _is_nothing_missed(
         invisible = operation.outcome == "fail" or (cut is not None and operation.call >= cut)
         if invisible or model.is_read(operation):
             continue
-        candidates = (observers_by_mark.get(mark, ()) for mark in model.marks(operation).leaves)
-        for observer in chain.from_iterable(candidates):
-            hidden = end is not None and end < hidden_until[observer.index]
-            if not hidden and model.observes(observer, operation):
-                return False
+        for mark in model.marks(operation).leaves:
+            for observer in observers_by_mark.get(mark, ()):
+                if end is not None and end < hidden_until[observer.index]:
+                    break  # It is hidden from the later observers too.
+                if model.observes(observer, operation):
+                    return False
     return True

@@ -21,11 +21,11 @@ from ...models.values import canonical
 from ...verdict import Evidence, Validity, VanishedWrite, weakened
 from ..engines import choose
 from ..engines.engine import InapplicableError
-from ..engines.specialized.strings import splitters
 from ..prepare import relevant
 from ..remaining_budget import Deadline
 from .confirm import CONFIRMATION_BUDGET, violation_position
 from .witnessed_losses import MAX_OPERATIONS
+lazy from ..engines.specialized.strings import splitters
 
 Sources = Callable[[Operation], Sequence[Operation]]
 """Returns the writes whose values an operation observed. It omits a write if another one could supply the value."""

@@ -26,10 +26,10 @@ from ...models.step_kinds import kind_of
 from ...models.values import canonical
 from ...verdict import Evidence, weakened
 from ..engines.engine import Conflict, InapplicableError
-from ..engines.specialized.strings import splitters
 from ..prepare import relevant
 from ..remaining_budget import Deadline
 from .find import from_named_conflict
+lazy from ..engines.specialized.strings import splitters
 
 MAX_OPERATIONS: Final = 200_000
 """In a larger history, creating the `Operation` objects for this search can take longer than the check."""

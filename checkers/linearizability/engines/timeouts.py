@@ -19,8 +19,8 @@ from msgspec.structs import replace
 from . import kernel
 from .columns import NEVER, NOWHERE, WRITE, RegisterColumns
 from .meter import Limits, StopReason
-from .python.configurations import ordered_events
 from .search_result import SearchMethod, SearchResult
+lazy from .python.configurations import ordered_events
 
 MASK_BITS: Final = 64
 """The limit for values, counters and concurrent operations, which native code holds in bit masks."""

@@ -7,12 +7,13 @@ and no return. A path's *reach* is the number of returns that it gets past.
 
 from collections import defaultdict
 from collections.abc import Hashable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
 from heapq import heappop, heappush
 from itertools import count
 from math import inf
 from operator import itemgetter
 from typing import NamedTuple
+
+from msgspec import Struct
 
 from splitbrain.histories.operation import Operation
 
@@ -22,8 +23,7 @@ from ...verdict import weakened
 from ..remaining_budget import Deadline
 
 
-@dataclass(frozen=True)
-class Refusal:
+class Refusal(Struct, frozen=True):
     """A candidate state for the stuck operation. `left_by` is the operation that produced it, if known.
 
     Either the model rejects the response in this state, or it accepts it but `displaces` can then not be linearized.
@@ -34,8 +34,7 @@ class Refusal:
     displaces: Operation | None
 
 
-@dataclass(frozen=True)
-class DeadEnd:
+class DeadEnd(Struct, frozen=True):
     """The point at which a partial linearization cannot be extended.
 
     Attributes:

@@ -9,12 +9,12 @@ Reports show this order and its *dead end*: the operation that cannot follow (`s
 
 from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import replace
 from functools import cache
 from itertools import takewhile
 from typing import Any, Final
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from splitbrain.histories.operation import Operation
 

@@ -65,10 +65,11 @@ UNUSED_BY_RUN = UNUSED_BY_BOTH | {
 }
 
 
-def modules_loaded_by(command: str) -> set[str]:
-    """Run a command that passes. Our own modules are listed without `splitbrain.`."""
-    output = subprocess.check_output([sys.executable, "-c", LIST_MODULES, *command.split()], text=True)
-    modules = {name.removeprefix("splitbrain.") for name in output.splitlines()[-1].split()}
+def modules_loaded_by(command: str, exit_code: int = 0) -> set[str]:
+    """Run a command. Our own modules are listed without `splitbrain.`."""
+    result = subprocess.run([sys.executable, "-c", LIST_MODULES, *command.split()], text=True, stdout=subprocess.PIPE)
+    assert result.returncode == exit_code
+    modules = {name.removeprefix("splitbrain.") for name in result.stdout.splitlines()[-1].split()}
     assert "checkers.linearizability.checker" in modules
     return modules
 
@@ -85,6 +86,15 @@ def test_a_valid_file_of_pairs_loads_no_other_notation() -> None:
     assert "histories.formats.excerpts" not in loaded
     if kernel.NATIVE:
         assert not loaded & {*UNUSED_BY_CHECK, "histories.formats.parsers.edn"}
+
+
+@pytest.mark.skipif(not kernel.NATIVE, reason="needs the native readers")
+@pytest.mark.parametrize("text", [OWN_FORMAT, PAIRS], ids=["splitbrain", "paired"])
+def test_an_invalid_file_is_not_read_again_for_its_line_number(text: str) -> None:
+    Path("h.jsonl").write_text(text.replace('"output":1', '"output":2').replace('"out": 3', '"out": 4'))
+    loaded = modules_loaded_by("check h.jsonl", exit_code=1)
+    assert not loaded & {"histories.formats.parsers.records", "histories.formats.rows.table"}
+    assert not loaded & {"jinja2", "html", "pathlib", "nemesis", "checkers.linearizability.replay"}
 
 
 def test_a_valid_simulated_run_loads_no_other_feature() -> None:
