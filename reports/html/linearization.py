@@ -216,7 +216,7 @@ class _DrawingBuilder:
 
     def _bar(self, operation: Operation, role: str, facts: Mapping[str, str], state: str = "") -> Bar:
         details = {
-            "When": self._clock.between(operation.invoked, operation.completed),
+            "When": self._when(operation),
             "Server": self._servers.get(operation.index, ""),
         }
         facts = {**facts, **{label: text for label, text in details.items() if text}}
@@ -234,7 +234,7 @@ class _DrawingBuilder:
     def _row(self, refusal: Refusal, culprit: Operation) -> StateRow:
         if (writer := refusal.left_by) is not None:
             origin = f"{self._names[writer.process]}'s {request(writer)}"
-            if when := self._clock.between(writer.invoked, writer.completed):
+            if when := self._when(writer):
                 origin += f" ({when})"
             if writer.outcome != "ok":
                 origin += ", which got no response"
@@ -261,6 +261,10 @@ class _DrawingBuilder:
             )
         allowed, actual = _shorten_to_difference(allowed, value_text(culprit.output))
         return f"expected {allowed}, got {actual}"
+
+    def _when(self, operation: Operation) -> str:
+        start, end = operation.invoked, operation.completed
+        return self._clock.distinguishing({start, end or start}).between(start, end)
 
     def _attributed(self, operation: Operation) -> str:
         label = _label(operation, MAX_TEXT_CHARS, has_result=self._has_result(operation))

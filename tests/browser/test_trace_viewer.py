@@ -228,7 +228,7 @@ def test_logs_are_filtered_by_text_and_node(viewer: Viewer) -> None:
 def test_the_switch_changes_the_trace_and_the_copied_command(blank_viewer: Viewer) -> None:
     original = traced_run()
     small = replace(traced_run(events=original.trace.events[READ:]), record=record(command="replay smallest"))
-    blank_viewer.open(page_of(original, small))
+    blank_viewer.open(page_of(original, small), name="runs/7/report.html")
     for run, rows in ((small, [READ, GET, STALE]), (original, KEY_EVENTS)):
         blank_viewer.find(".copy").click()
         assert blank_viewer.page.evaluate("navigator.clipboard.readText()") == run.record.command
@@ -244,9 +244,9 @@ def test_groups_of_lanes_expand_and_two_owners_of_a_key_are_both_shown(blank_vie
     nodes = tuple(Node(f"s{number + 1}", "server", f"g{number // 3}") for number in range(15))
     owners = (Ownership("x", "g0", 0, 120 * MS), Ownership("x", "g1", 100 * MS, 200 * MS))
     blank_viewer.open(page_of(traced_run(nodes=nodes, ownership=owners)))
-    assert blank_viewer.texts(".lane-group b") == ["×3"] * 5
+    assert blank_viewer.texts(".lane-group b") == ["×2", *["×3"] * 5]
     blank_viewer.root.get_by_title("Expand g0").click()
-    assert blank_viewer.texts(".lane-group b")[:4] == ["s1", "s2", "s3", "×3"]
+    assert blank_viewer.texts(".lane-group b")[1:5] == ["s1", "s2", "s3", "×3"]
     assert blank_viewer.texts(".interval.owner") == ["g0", "g1"]
     assert blank_viewer.find(".intervals:has(.owner)").count() == 2
 
@@ -270,7 +270,7 @@ def test_a_window_is_stated_and_starts_from_its_snapshot(blank_viewer: Viewer) -
     events = traced_run().trace.events
     window = Window(200, STALE, {"s2": {"memory": {".ticks": 195, ".term": 9}}})
     blank_viewer.open(page_of(traced_run(events=(events[0], *events[200:]), windows=(window,))), "#panel=state")
-    assert "9 of 208 events" in blank_viewer.find(".notice").inner_text()
+    assert "11 of 208 events" in blank_viewer.find(".notice").inner_text()  # With the two of the write.
     assert blank_viewer.texts(".field .value") == ["200", "9"]
     blank_viewer.press("Home")
     assert blank_viewer.texts(".field") == []

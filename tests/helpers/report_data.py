@@ -4,6 +4,7 @@ import base64
 import gzip
 import html
 import re
+from itertools import accumulate
 
 import msgspec
 
@@ -19,13 +20,20 @@ def runs_in(page: str) -> list[RunData]:
 
 
 def unpacked(text: str) -> RunData:
-    data, columns = msgspec.json.decode(gzip.decompress(base64.b64decode(text)))
+    data, columns, operations = msgspec.json.decode(gzip.decompress(base64.b64decode(text)))
     rows = []
     for values in zip(*columns.values(), strict=True):
         event = {name: value for name, value in zip(columns, values, strict=True) if value is not None}
         rows.append((event, [event[name] for name in Row._fields]))
     rows.sort(key=lambda row: row[0]["id"])
-    return msgspec.convert(data | {"rows": rows}, RunData)
+    operations["index"] = accumulate(operations["index"])
+    operations["start"] = list(accumulate(operations["start"]))
+    operations["end"] = [
+        None if duration is None else start + duration
+        for start, duration in zip(operations["start"], operations["end"], strict=True)
+    ]
+    records = [dict(zip(operations, values, strict=True)) for values in zip(*operations.values(), strict=True)]
+    return msgspec.convert(data | {"rows": rows, "operations": records}, RunData)
 
 
 def all_text(page: str) -> str:

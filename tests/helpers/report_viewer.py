@@ -19,13 +19,15 @@ class Viewer:
         self.page = page
         self.root = page.locator(".report.ready:visible")
         self.problems: list[str] = []
-        self._paths = (folder / f"{number}.html" for number in count())
+        self._folders = (folder / str(number) for number in count())
         page.on("console", lambda message: self.problems.append(message.text))
         page.on("pageerror", lambda error: self.problems.append(error.stack))
         page.on("request", lambda request: self.problems.extend(re.findall("^http.*", request.url)))
 
-    def open(self, html: str, fragment: str = "", size: dict[str, int] = WIDE) -> None:
-        path = next(self._paths)
+    def open(self, html: str, fragment: str = "", size: dict[str, int] = WIDE, name: str = "copy.html") -> None:
+        """Save the page in a new folder, at the relative path `name`, and open it."""
+        path = next(self._folders) / name
+        path.parent.mkdir(parents=True)
         path.write_text(html, "utf-8")
         self.page.set_viewport_size(size)
         self.page.goto(path.as_uri() + fragment)

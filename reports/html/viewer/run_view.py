@@ -10,7 +10,7 @@ from markupsafe import Markup
 from splitbrain.checkers.checker import Checker
 from splitbrain.checkers.verdict import Evidence
 from splitbrain.histories.history import History
-from splitbrain.histories.selection import at_rows, rows_on
+from splitbrain.histories.selection import at_rows, indexes_of, rows_on
 
 from ...events.schema import Field, Trace
 from ...formatting.fault_spans import spans
@@ -26,13 +26,15 @@ from ...trace.stuck_operation import stuck_operation
 from ..charts import Charts, charts
 from ..linearization import Linearization, linearization_of
 from ..timeline import Axis, timeline
-from .data import RunData, run_data
+from .data import RunData, run_data, window_of
 from .fault_rows import FaultRow, fault_rows
 from .packing import packed
 lazy from ...counterexample.explain import Explanation, explanations
 
 MAX_COUNTEREXAMPLES: Final = 50
 """The maximum number of counterexamples shown per checker."""
+MAX_EXACT_POINTS: Final = 1_000
+"""The plots show this many operations at their exact times, and round the others."""
 
 
 @dataclass(frozen=True)
@@ -53,7 +55,10 @@ class RunView:
 
     @cached_property
     def data(self) -> RunData:
-        return run_data(self.run, self.trace, self.counterexample, is_redacted=self.is_redacted)
+        drawings = self.linearization.drawings if self.linearization else ()
+        drawn = [box.bar.operation.index for drawing in drawings for box in drawing.layout.boxes]
+        drawn += (row.index for explanation in self.explanations for row in explanation.rows)
+        return run_data(self.run, self.trace, self.counterexample, drawn, is_redacted=self.is_redacted)
 
     @property
     def packed_data(self) -> str:
@@ -164,7 +169,8 @@ class RunView:
         history = self.run.history
         if not (len(history) and has_durations(history) and self.run.timings):
             return None
-        return charts(self.run, self.axis, exact={operation.index for operation in self.data.operations})
+        nearest = indexes_of(history)[window_of(self.run, history.outline.invoked, MAX_EXACT_POINTS)]
+        return charts(self.run, self.axis, exact={*nearest, *self.data.counterexample[-MAX_EXACT_POINTS:]})
 
     @property
     def counted_operations(self) -> int:

@@ -162,11 +162,13 @@ def test_a_paused_server_is_stopped_in_its_lane() -> None:
     assert [(role.name, role.nodes, role.start) for role in data.roles] == [("stopped", ("n1",), 35 * MS)]
 
 
-def test_a_long_history_keeps_earlier_writes_that_may_still_take_effect() -> None:
-    writes: list[Step] = [(1, "write", n, None, "ok", 2 * n, 2 * n + 1) for n in range(1, 1100)]
-    history = build([(0, "write", 0, None, "info", 0, 1), *writes, (1, "read", None, 1098, "ok", 3000, 3001)])
-    (data,) = runs_in(render(record(), history, [invalid_verdict(history, "stale read", [1098, 1099, 1100])]))
-    assert [operation.index for operation in data.operations] == [0, *range(101, 1101)]
+def test_a_long_history_keeps_earlier_writes_that_may_still_take_effect(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("splitbrain.reports.html.viewer.data.MAX_OPERATIONS", 1_000)
+    writes: list[Step] = [(1, "write", n, None, "ok", 2 * n, 2 * n + 1) for n in range(1, 3100)]
+    history = build([(0, "write", 0, None, "info", 0, 1), *writes, (1, "read", None, 3098, "ok", 7000, 7001)])
+    (data,) = runs_in(render(record(), history, [invalid_verdict(history, "stale read", [3098, 3099, 3100])]))
+    assert [operation.index for operation in data.operations] == [0, *range(2101, 3101)]
+    assert data.omitted_spans == [(2 * MS, 4200 * MS)]
 
 
 def test_the_page_has_the_command_that_shrinks_the_run() -> None:

@@ -14,7 +14,10 @@ export function readAddress() {
  */
 export function writeAddress(run, store) {
   const initial = parameters(store.initial);
-  const changed = Object.entries(parameters(store.view)).filter(([name, value]) => value !== initial[name]);
+  const current = parameters(store.view);
+  // Without a tab, a link to an event opens the trace.
+  if (current.event !== initial.event) initial.tab = "trace";
+  const changed = Object.entries(current).filter(([name, value]) => value !== initial[name]);
   try {
     history.replaceState(null, "", `#${new URLSearchParams([["run", run], ...changed])}`);
   } catch {
@@ -25,13 +28,18 @@ export function writeAddress(run, store) {
 /** @param {URLSearchParams} address @param {Store} store */
 export function restoreView(address, store) {
   const wanted = { ...parameters(store.initial), ...Object.fromEntries(address) };
-  const { tab, panel, level, search, node, type } = wanted;
+  const { panel, level, search, node, type } = wanted;
+  const tab = address.get("tab") ?? (address.has("event") ? "trace" : wanted.tab);
   const [start, end] = wanted.range.split("_").map(Number);
-  store.update({ tab, panel, range: start < end && Number.isFinite(end - start) ? [start, end] : undefined });
+  /** @type {View["range"]} */
+  const range = start < end && Number.isFinite(end - start) ? [start, end] : undefined;
+  store.update({ tab, panel, range, selection: store.initial.selection, missing: undefined });
   store.setFilter({ level, search, node, type, line: undefined });
   if (wanted.log) store.selectLog(Number(wanted.log));
   else if (wanted.operation) store.selectOperation(Number(wanted.operation));
-  else store.select(store.run.event(Number(wanted.event)));
+  else if (Number(address.get("event") ?? NaN) >= 0) store.selectEvent(Number(wanted.event));
+  if (address.has("range")) store.zoom(range);
+  store.showSelectedRow();
 }
 
 /** @param {View} view @returns {Record<string, string>} */

@@ -1,6 +1,5 @@
 // The upper part of the inspector: everything that was recorded about the selected event.
 
-import { durationText } from "./clock.js";
 import { stopCommand } from "./commands.js";
 import { element, link, soft } from "./dom.js";
 import { messageText } from "./filter.js";
@@ -17,15 +16,12 @@ const SHORT_VALUE = 110;
 
 /** @param {Store} store @param {TraceEvent} event */
 export function eventTitle({ run }, event) {
+  const time = `${event.approximate_time ? "≈" : ""}${run.clock.text(event.time)}`;
   return [
     element("b", {}, event.label),
     element("span", {}, event.place),
     event.role && element("span.tag", {}, event.role),
-    element(
-      "span.soft.trailing",
-      {},
-      `#${event.id} · ${event.approximate_time ? "≈" : ""}${run.clock.text(event.time)}`,
-    ),
+    element("span.soft.trailing", {}, [idText(event), time].filter(Boolean).join(" · ")),
   ];
 }
 
@@ -94,6 +90,11 @@ function callLinks(store, { code = [] }) {
   });
 }
 
+/** @param {TraceEvent} event A fractional id only orders the event, as operations.js explains. */
+function idText({ id }) {
+  return Number.isInteger(id) ? `#${id}` : "";
+}
+
 /** @param {Message} message */
 function messageLines(message) {
   const facts = [
@@ -108,15 +109,15 @@ function causeLine(store, event) {
   const cause = store.run.event(event.cause);
   const time = event.sent ?? cause?.time;
   if (time === undefined) return undefined;
-  const origin = cause
-    ? link(`${cause.node ?? cause.place} in #${cause.id} ${cause.label}`, () => store.select(cause), "Go to the cause")
-    : event.sender;
-  return element("div", {}, origin, time < event.time && soft(` ${durationText(event.time - time)} earlier`));
+  const name = cause && `${cause.node ?? cause.place} in ${idText(cause)} ${cause.label}`;
+  const origin = name ? link(name, () => store.select(cause), "Go to the cause") : event.sender;
+  const age = time < event.time && store.run.clock.duration(event.time - time);
+  return element("div", {}, origin, age && soft(` ${age} earlier`));
 }
 
 /** @param {Store} store @param {TraceEvent} event */
 function operationLines(store, event) {
-  const events = store.run.eventsByOperation.get(event.operation ?? -1) ?? [];
+  const events = store.run.eventsOf(event.operation ?? -1);
   const ends = events.filter(
     (end) => end !== event && end.id !== event.cause && (end.kind === "invoke" || end.kind === "complete"),
   );
@@ -131,7 +132,8 @@ function operationLines(store, event) {
 function sendLine(store, event, { to, message, receipts = [], at }) {
   const included = receipts.flatMap((id) => store.run.event(id) ?? []);
   const fates = included.flatMap((receipt) => {
-    const fate = { drop: "dropped", hold: "held" }[receipt.kind] ?? `+${durationText(receipt.time - event.time)}`;
+    const delay = store.run.clock.duration(receipt.time - event.time);
+    const fate = { drop: "dropped", hold: "held" }[receipt.kind] ?? `+${delay}`;
     const jump = link(fate, () => store.select(receipt), "Go to the receipt");
     jump.classList.toggle("bad", receipt.kind === "drop");
     return [jump, " "];

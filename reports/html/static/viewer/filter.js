@@ -13,9 +13,6 @@ export const LEVELS = [
   { name: "all", title: "All", test: () => true },
 ];
 
-/** @type {WeakMap<TraceEvent, string>} */
-const searchTexts = new WeakMap();
-
 /**
  * A search, a type or a source line applies to all events, regardless of the chosen level.
  * @param {Filter} filter
@@ -24,11 +21,16 @@ export function levelOf(filter) {
   return filter.search.trim() || filter.type || filter.line ? "all" : filter.level;
 }
 
-/** @param {Run} run @param {Filter} filter @param {Range} [range] */
+/**
+ * The events that pass the filter. A search also finds those outside of the range.
+ * @param {Run} run
+ * @param {Filter} filter
+ * @param {Range} [range]
+ */
 export function filtered(run, filter, range) {
   const { search, node, type, line } = filter;
   const tests = LEVELS.filter(({ name }) => name === levelOf(filter)).map(({ test }) => test);
-  if (range) tests.push((event) => range[0] <= event.time && event.time <= range[1]);
+  if (range && !search.trim()) tests.push((event) => range[0] <= event.time && event.time <= range[1]);
   if (node) tests.push((event) => nodesOf(event).includes(node));
   if (type) tests.push((event) => event.kind === type || event.message?.type === type);
   if (line) {
@@ -37,18 +39,26 @@ export function filtered(run, filter, range) {
       event.code?.some((call) => call.function === line.function && call.lines.includes(line.line)),
     );
   }
-  if (search.trim()) tests.push((event) => matches(searchText(run, event), search));
+  const matches = matcher(search);
+  if (search.trim()) tests.push((event) => matches(searchText(run, event)));
   return run.events.filter((event) => tests.every((test) => test(event)));
 }
 
 /**
- * Whether a text has all words of a search. A word such as `-ping` must be absent; `-1` is a number.
- * @param {string} text In lower case.
+ * Tests whether a text in lower case has all words of a search. A word such as `-ping` must be absent; `-1` is a number.
  * @param {string} search
+ * @returns {(text: string) => boolean}
  */
-export function matches(text, search) {
+export function matcher(search) {
   const words = search.toLowerCase().split(/\s+/);
-  return words.every((word) => (/^-[a-z]/.test(word) ? !text.includes(word.slice(1)) : text.includes(word)));
+  const excluded = words.filter((word) => /^-[a-z]/.test(word));
+  return (text) =>
+    words.every((word) => (excluded.includes(word) ? !text.includes(word.slice(1)) : text.includes(word)));
+}
+
+/** @param {string} noun @param {boolean} isPartial */
+export function noMatch(noun, isPartial) {
+  return isPartial ? `No ${noun} in this report matches, but it omits some ${noun}s. ` : `No ${noun} matches. `;
 }
 
 /** @param {Message} message */
@@ -66,19 +76,15 @@ function nodesOf(event) {
 
 /** @param {Run} run @param {TraceEvent} event */
 function searchText(run, event) {
-  const cached = searchTexts.get(event);
-  if (cached !== undefined) return cached;
-  const { changes = [], sends = [], files = [], code = [], errors = [], details = {} } = event;
-  const parts = [
-    [event.place, event.label, event.detail, event.effect, event.text, messageText(event.message ?? {})],
-    changes.map((change) => `${pathText(change.path)}=${valueText(change.after)}`),
-    sends.map((send) => messageText(send.message)),
-    files.map((file) => `${file.path} ${file.data ?? ""}`),
-    code.map((call) => run.functions[call.function].name),
-    errors,
-    Object.values(details),
-  ];
-  const text = parts.flat().join(" ").toLowerCase();
-  searchTexts.set(event, text);
-  return text;
+  if (event.searchText !== undefined) return event.searchText;
+  const { changes = [], sends = [], files = [], code = [], errors = [], details = {}, message } = event;
+  let text = `${event.place} ${event.label} ${event.detail} ${event.effect} ${event.text ?? ""}`;
+  if (message) text += ` ${messageText(message)}`;
+  for (const change of changes) text += ` ${pathText(change.path)}=${valueText(change.after)}`;
+  for (const send of sends) text += ` ${messageText(send.message)}`;
+  for (const file of files) text += ` ${file.path} ${file.data ?? ""}`;
+  for (const call of code) text += ` ${run.functions[call.function].name}`;
+  for (const detail of [...errors, ...Object.values(details)]) text += ` ${detail}`;
+  event.searchText = text.toLowerCase();
+  return event.searchText;
 }

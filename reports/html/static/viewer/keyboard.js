@@ -38,6 +38,8 @@ function traceActions(store, staysOnNode) {
     const events = run.events.filter((other) => other.node === event.node);
     store.select(events[events.indexOf(event) + direction]);
   };
+  const ofOperation = (/** @type {string} */ kind) =>
+    run.eventsOf(event.operation ?? -1).find((other) => other.kind === kind);
   return {
     ArrowUp: () => step(-1),
     ArrowDown: () => step(1),
@@ -45,8 +47,8 @@ function traceActions(store, staysOnNode) {
     PageDown: () => store.step(PAGE),
     Home: () => store.step(-Infinity),
     End: () => store.step(Infinity),
-    ArrowLeft: () => store.select(run.event(event.cause)),
-    ArrowRight: () => store.select(run.effects.get(event.id)?.[0]),
+    ArrowLeft: () => store.select(run.event(event.cause) ?? ofOperation("invoke")),
+    ArrowRight: () => store.select(run.effects.get(event.id)?.[0] ?? ofOperation("complete")),
     e: () => {
       store.expand(store.rowOf(event));
       store.select(event);
@@ -56,7 +58,7 @@ function traceActions(store, staysOnNode) {
 
 /** @param {HTMLElement} root @returns {Record<string, () => void>} */
 function listActions(root) {
-  const rows = findAll(root, ".tab.active .records tbody tr:not([hidden])");
+  const rows = findAll(root, ".tab.active .records tbody tr");
   if (rows.length === 0) return {};
   const position = rows.findIndex((row) => row.matches(".selected, .nearest"));
   return { ArrowUp: () => rows[position - 1]?.click(), ArrowDown: () => rows[position + 1]?.click() };

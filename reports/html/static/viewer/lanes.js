@@ -32,8 +32,7 @@ export class Lanes {
   /** @param {Run} run */
   constructor(run) {
     this.run = run;
-    const clients = run.trace.nodes.filter((node) => node.kind === "client").map((node) => node.name);
-    this.groups = [...groupBy(clients, () => "clients"), ...run.serverGroups];
+    this.groups = [...groupBy(run.clients, () => "clients"), ...run.serverGroups];
   }
 
   get width() {
@@ -109,10 +108,10 @@ export class Lanes {
   draw(event) {
     const svg = shape("svg", { width: this.width, height: ROW_HEIGHT, "aria-hidden": "true" });
     // Statuses are recorded by time. Among simultaneous events, `turn` is the one at which the lane's status changes.
-    const simultaneous = this.run.eventsByTime.get(event.time) ?? [event];
+    const simultaneous = this.run.eventsAt(event.time);
     for (const { nodes } of this.#lanes) {
       const x = this.#x(nodes[0]);
-      const turn = simultaneous.findLast((other) => changesStatus(other, nodes[0])) ?? simultaneous[0];
+      const turn = simultaneous.findLast((other) => changesStatus(other, nodes[0])) ?? simultaneous[0] ?? event;
       const above = event.index > turn.index ? event.time : event.time - 1;
       const below = event.index >= turn.index ? event.time : event.time - 1;
       svg.append(path(`lane ${this.#status(nodes, above)}`, `M${x} 0v${MIDDLE}`));

@@ -37,7 +37,7 @@ export function groupBy(items, keyOf) {
 
 /** @param {string[]} names */
 export function distinctSorted(names) {
-  return [...new Set(names)].sort((a, b) => a.localeCompare(b, "en", { numeric: true }));
+  return [...new Set(names)].sort(new Intl.Collator("en", { numeric: true }).compare);
 }
 
 /** @param {number} number @param {string} noun */

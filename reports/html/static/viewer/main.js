@@ -7,7 +7,7 @@ import { handleKey } from "./keyboard.js";
 import { Overview } from "./overview.js";
 import { loadRun } from "./run.js";
 import { Store } from "./store.js";
-import { mountTabs } from "./tabs.js";
+import { mountTabs, scrollToSelection } from "./tabs.js";
 
 const roots = findAll(document, ".report");
 /** @type {Map<HTMLElement, Promise<Store>>} */
@@ -34,6 +34,7 @@ async function show(name, address) {
   if (address) restoreView(address, store);
   writeAddress(root.dataset.run ?? "", store);
   root.classList.add("ready");
+  if (["event", "operation", "log"].some((name) => address?.has(name))) scrollToSelection(root);
 }
 
 function followAddress() {

@@ -11,7 +11,9 @@ const SPAN = 1000;
 /** @param {HTMLElement} tab @param {Store} store */
 export function mountMetrics(tab, store) {
   combinePoints(tab);
-  const [first, last] = [Number(tab.dataset.start), Number(tab.dataset.end)];
+  const [first, last] = [tab.dataset.start, tab.dataset.end].map((time) =>
+    Number(BigInt(time ?? 0) - store.run.clock.base),
+  );
   for (const plots of findAll(tab, ".plots")) {
     const axis = new TimeAxis(plots, store, (time) => store.select(store.run.eventAt(time)));
     axis.onChange(() => {

@@ -7,6 +7,9 @@ import { tracksOf } from "./tracks.js";
 /** @import { Store } from "./store.js" */
 /** @import { Bar, Track } from "./tracks.js" */
 
+/** The least width of a bar in pixels, as in overview.css. */
+const NARROWEST = 3;
+
 export class Overview {
   /** @type {Map<EventTarget | null, Bar>} */
   #bars = new Map();
@@ -61,29 +64,31 @@ export class Overview {
     const [start, end] = this.axis.range;
     this.#bars.clear();
     const tracks = this.#tracks.map((track) => {
-      const bars = track.bars.filter((bar) => bar.start <= end && bar.end >= start);
-      return element("div.intervals", {}, ...bars.map((bar) => this.#bar(bar, bars, width)));
+      const inRange = track.bars.filter((bar) => bar.start <= end && bar.end >= start);
+      const bars = inRange.length * NARROWEST > width ? merged(inRange, (NARROWEST * (end - start)) / width) : inRange;
+      return element("div.intervals", {}, ...bars.map((bar, position) => this.#bar(bar, bars[position - 1], width)));
     });
     const { warmed_at: warmedAt } = this.store.run.data;
     const shade = element("div.warm-up-shade", { style: this.axis.position(start, warmedAt) });
-    fill(this.drawing, warmedAt && warmedAt > start ? [shade, ...tracks] : tracks);
+    fill(this.drawing, warmedAt > start ? [shade, ...tracks] : tracks);
     this.#markSelection();
   }
 
-  /** @param {Bar} bar @param {Bar[]} track @param {number} width */
-  #bar(bar, track, width) {
+  /** @param {Bar} bar @param {Bar | undefined} previous @param {number} width */
+  #bar(bar, previous, width) {
     const { clock } = this.store.run;
-    const title = `${bar.text}\n${clock.number(bar.start)} – ${clock.text(bar.end)}`;
+    const text = bar.isMerged ? "" : bar.text;
+    const title = `${text || "Zoom in for details"}\n${clock.number(bar.start)} – ${clock.text(bar.end)}`;
     const drawn = element(`div.interval.${bar.style}`, { title, style: this.axis.position(bar.start, bar.end) });
     const letters = (/** @type {number} */ start, /** @type {number} */ end) =>
       ((this.axis.share(end) - this.axis.share(start)) * width) / LETTER_WIDTH;
     const inside = letters(bar.start, bar.end);
-    const before = letters(track[track.indexOf(bar) - 1]?.end ?? -Infinity, bar.start);
+    const before = letters(previous?.end ?? -Infinity, bar.start);
     drawn.classList.toggle("wide", inside > 1);
-    const needed = bar.text.length + 1;
-    if (bar.operation !== undefined && inside < needed && before > needed + 2) drawn.dataset.label = bar.text;
-    else if (inside > Math.min(needed, 7)) drawn.append(bar.text);
-    this.#bars.set(drawn, bar);
+    const needed = text.length + 1;
+    if (bar.operation !== undefined && inside < needed && before > needed + 2) drawn.dataset.label = text;
+    else if (inside > Math.min(needed, 7)) drawn.append(text);
+    if (!bar.isMerged) this.#bars.set(drawn, bar);
     return drawn;
   }
 
@@ -104,7 +109,29 @@ export class Overview {
     const { run } = this.store;
     const bar = this.#bars.get(target);
     if (bar?.operation !== undefined) return this.store.selectOperation(bar.operation);
-    const first = run.events.find((event) => event.time === bar?.start && (!bar.node || event.node === bar.node));
+    const first = bar && run.eventsAt(bar.start).find((event) => !bar.node || event.node === bar.node);
     this.store.select(first ?? run.eventAt(time));
   }
+}
+
+/**
+ * Joins the narrow bars of each style that would touch.
+ * @param {Bar[]} bars
+ * @param {number} shortest The time that the narrowest bar covers.
+ */
+function merged(bars, shortest) {
+  /** @type {Map<string, Bar>} */
+  const latest = new Map();
+  return bars.flatMap((bar) => {
+    if (bar.end - bar.start > shortest) return bar;
+    const previous = latest.get(bar.style);
+    if (previous && bar.start < previous.end + shortest) {
+      previous.end = Math.max(previous.end, bar.end);
+      previous.isMerged = true;
+      return [];
+    }
+    const copy = { ...bar };
+    latest.set(bar.style, copy);
+    return copy;
+  });
 }

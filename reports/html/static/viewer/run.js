@@ -2,6 +2,7 @@
 
 import { Clock } from "./clock.js";
 import { bisect, groupBy } from "./lists.js";
+import { unpackOperations, withOperationEvents } from "./operations.js";
 import { States } from "./states.js";
 
 /** @import { Location, RunData, TraceEvent, TraceNode } from "./types.js" */
@@ -11,40 +12,44 @@ export async function loadRun(encoded) {
   const binary = atob(encoded);
   const bytes = new Uint8Array(binary.length).map((_, index) => binary.charCodeAt(index));
   const stream = new Response(bytes).body?.pipeThrough(new DecompressionStream("gzip"));
-  const [data, columns] = await new Response(stream).json();
+  const [data, columns, operationColumns] = await new Response(stream).json();
+  data.operations = unpackOperations(operationColumns, data);
   /** @type {any[]} */
   const events = Array.from(columns.id ?? [], () => ({}));
   for (const [name, values] of Object.entries(columns)) {
     for (const [position, event] of events.entries()) event[name] = values[position] ?? undefined;
   }
   events.sort((a, b) => a.id - b.id);
-  for (const [index, event] of events.entries()) event.index = index;
   const main = new Set(data.main_events);
   for (const event of events) event.isMain = main.has(event.id);
   return new Run(data, events);
 }
 
 export class Run {
-  /** @param {RunData} data @param {TraceEvent[]} events */
-  constructor(data, events) {
+  /** @param {RunData} data @param {TraceEvent[]} recorded */
+  constructor(data, recorded) {
     this.data = data;
     this.trace = data.trace;
     this.clock = new Clock(data);
-    this.events = events;
+    /** The events of the trace. `events` also has those of all other operations. */
+    this.recorded = recorded;
+    this.events = withOperationEvents(recorded, data);
+    this.events.forEach((event, index) => {
+      event.index = index;
+    });
     this.functions = data.trace.functions ?? [];
     this.servers = data.trace.nodes.filter((node) => node.kind === "server").map((node) => node.name);
     this.serverGroups = serverGroups(data.trace.nodes);
-    this.states = new States(this.events, data.trace.windows ?? []);
-    this.operations = new Map(data.operations.map((operation) => [operation.index, operation]));
+    this.states = new States(recorded, data.trace.windows ?? []);
     this.operationsByClient = groupBy(data.operations, (operation) => operation.client);
+    const clients = data.trace.nodes.filter((node) => node.kind === "client").map((node) => node.name);
+    this.clients = [...new Set([...clients, ...this.operationsByClient.keys()])];
     this.rolesByNode = groupBy(data.roles, (role) => role.nodes[0]);
-    const recorded = data.roles.filter((role) => role.name !== "unknown");
+    const knownRoles = data.roles.filter((role) => role.name !== "unknown");
     /** The end of the recording of roles. A role that lasts until then was never seen to end. */
-    this.rolesEnd = recorded.reduce((latest, role) => Math.max(latest, role.end), 0);
-    this.eventsByOperation = groupBy(this.events, (event) => event.operation);
-    this.eventsByTime = groupBy(this.events, (event) => event.time);
-    this.killsAndStarts = events.filter((event) => event.kind === "kill" || event.kind === "start");
-    this.effects = groupBy(this.events, (event) => event.cause);
+    this.rolesEnd = knownRoles.reduce((latest, role) => Math.max(latest, role.end), 0);
+    this.killsAndStarts = recorded.filter((event) => event.kind === "kill" || event.kind === "start");
+    this.effects = groupBy(recorded, (event) => event.cause);
     this.keySegments = (data.trace.keys ?? []).flatMap((key) => [`.${key}`, `[${JSON.stringify(key)}]`]);
     this.failure = this.event(data.trace.failure);
 
@@ -53,7 +58,7 @@ export class Run {
      * @type {number[][]}
      */
     this.hits = this.functions.map(() => []);
-    for (const call of this.events.flatMap((event) => (event.repeats_code ? [] : (event.code ?? [])))) {
+    for (const call of recorded.flatMap((event) => (event.repeats_code ? [] : (event.code ?? [])))) {
       const hits = this.hits[call.function];
       for (const line of call.lines) hits[line] = (hits[line] ?? 0) + 1;
     }
@@ -64,6 +69,18 @@ export class Run {
     if (id === undefined) return undefined;
     const found = this.events.at(bisect(this.events, (event) => event.id < id));
     return found?.id === id ? found : undefined;
+  }
+
+  /** @param {number} operation */
+  eventsOf(operation) {
+    return this.events.filter((event) => event.operation === operation);
+  }
+
+  /** @param {number} time */
+  eventsAt(time) {
+    const first = bisect(this.events, (event) => event.time < time);
+    const end = bisect(this.events, (event) => event.time <= time);
+    return this.events.slice(first, end);
   }
 
   /**

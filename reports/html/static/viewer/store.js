@@ -14,7 +14,7 @@ export class Store {
 
   /** @param {Run} run @param {string} tab */
   constructor(run, tab) {
-    const level = run.events.some((event) => event.isMain) ? "key" : "all";
+    const level = run.recorded.some((event) => event.isMain) ? "key" : "all";
     const filter = { level, search: "", node: "", type: "" };
     const event = run.event(run.data.starting_event ?? undefined) ?? run.events.at(run.data.is_stuck ? -1 : 0);
     const range = openingRange(run);
@@ -28,7 +28,8 @@ export class Store {
       range,
       rows: filtered(run, filter, range),
     };
-    this.select(event);
+    if (event) this.update({ selection: { event, time: event.time, operation: event.operation } });
+    this.showSelectedRow();
     this.initial = this.view;
   }
 
@@ -52,34 +53,44 @@ export class Store {
   }
 
   /**
-   * Selects an event, and adds its row to the table if it is hidden.
+   * Selects an event, moves the range to it, and adds its row to the table if it is hidden.
    * @param {TraceEvent | undefined} event
    * @param {Partial<Selection>} item The operation or log line that the event represents.
    */
   select(event, item = {}) {
     if (!event) return;
     const selection = { event, time: event.time, operation: event.operation, ...item };
-    this.update({ selection, location: undefined, rows: this.#rowsWith([event]) });
+    this.moveTo([selection.time]);
+    this.update({ selection, rows: this.#rowsWith([event]), location: undefined, missing: undefined });
+  }
+
+  /** @param {number} id */
+  selectEvent(id) {
+    const event = this.run.event(id);
+    if (event) this.select(event);
+    else this.update({ missing: `event #${id}` });
   }
 
   /** @param {number} index */
   selectOperation(index) {
-    const operation = this.run.operations.get(index);
-    const events = this.run.eventsByOperation.get(index);
-    if (events) {
+    const operation = this.run.data.operations.find((operation) => operation.index === index);
+    const events = this.run.eventsOf(index);
+    if (events.length > 0) {
       this.select(events.find((event) => event.kind === "complete") ?? events[0]);
     } else if (operation) {
       const time = operation.end ?? operation.start;
       this.select(this.run.eventAt(time), { time, operation: index });
+    } else {
+      this.update({ missing: `operation ${index}` });
     }
   }
 
   /** @param {number} index */
   selectLog(index) {
     const line = this.run.data.logs[index];
-    if (!line) return;
+    if (!line) return this.update({ missing: `log line ${index}` });
     const { server, time, text } = line;
-    const logged = this.run.events.filter((event) => event.time === time && event.node === server);
+    const logged = this.run.recorded.filter((event) => event.time === time && event.node === server);
     const event = logged.find((event) => event.text === text) ?? logged.at(-1) ?? this.run.eventAt(time);
     this.select(event, { time, log: index, operation: undefined });
   }
@@ -118,10 +129,29 @@ export class Store {
     this.update({ rows: this.#rowsWith(this.gapBefore(position)) });
   }
 
-  /** @param {Partial<Filter>} changes */
+  /**
+   * Changes the filter. If nothing in the range passes it, the range moves to the first match.
+   * @param {Partial<Filter>} changes
+   */
   setFilter(changes) {
     const filter = { ...this.view.filter, ...changes };
-    this.update({ filter, rows: filtered(this.run, filter, this.view.range) });
+    const range = this.#rangeWith(filtered(this.run, filter).map((event) => event.time));
+    this.update({ filter, range, rows: filtered(this.run, filter, range) });
+  }
+
+  /**
+   * Moves the range to the first time, unless it has any of them. The table gains rows, and loses none.
+   * @param {number[]} times
+   */
+  moveTo(times) {
+    const range = this.#rangeWith(times);
+    if (range !== this.view.range)
+      this.update({ range, rows: this.#rowsWith(filtered(this.run, this.view.filter, range)) });
+  }
+
+  showSelectedRow() {
+    const { event } = this.view.selection;
+    if (event) this.update({ rows: this.#rowsWith([event]) });
   }
 
   /** @param {Range | undefined} range */
@@ -133,7 +163,17 @@ export class Store {
   reset() {
     this.update({ range: undefined });
     this.setFilter({ search: "", node: "", type: "", line: undefined });
-    this.select(this.view.selection.event, this.view.selection);
+    this.showSelectedRow();
+  }
+
+  /** @param {number[]} times @returns {Range | undefined} */
+  #rangeWith(times) {
+    const { range } = this.view;
+    if (!range || times.length === 0 || times.some((time) => range[0] <= time && time <= range[1])) return range;
+    const [first, last] = this.run.data.span;
+    const length = range[1] - range[0];
+    const start = Math.max(first, Math.min(last - length, Math.round(times[0] - length / 2)));
+    return [start, start + length];
   }
 
   /** @param {TraceEvent[]} events */
@@ -150,7 +190,7 @@ export class Store {
  * @returns {Range | undefined}
  */
 function openingRange(run) {
-  const times = run.events.filter((event) => event.key).map((event) => event.time);
+  const times = run.recorded.filter((event) => event.key).map((event) => event.time);
   const [start, end] = run.data.span;
   const [first, last] = [Math.min(...times), Math.max(...times)];
   const length = last - first;

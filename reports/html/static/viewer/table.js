@@ -1,6 +1,7 @@
 // The event table. Only the rows in view are in the document.
 
 import { element, fill, link, placeholder, soft } from "./dom.js";
+import { noMatch } from "./filter.js";
 import { Lanes, ROW_HEIGHT } from "./lanes.js";
 import { counted } from "./lists.js";
 
@@ -37,10 +38,13 @@ export class EventTable {
   }
 
   #layOut() {
-    const { clock, events } = this.store.run;
+    const { clock, recorded: events } = this.store.run;
     const longestPlace = events.reduce((longest, event) => Math.max(longest, event.place.length), 4);
     this.pane.style.setProperty("--place", `${Math.min(longestPlace, 20)}ch`);
-    this.pane.style.setProperty("--time", `${Math.max(4, clock.number(events.at(-1)?.time ?? 0).length) + 1}ch`);
+    this.pane.style.setProperty(
+      "--time",
+      `${Math.max(4, ...events.slice(-9).map((event) => clock.number(event.time).length)) + 1}ch`,
+    );
     const hasEffects = events.some((event) => event.effect);
     this.lanes.layOut(this.pane.clientWidth * (hasEffects ? LANE_SHARE : LANE_SHARE_WITHOUT_EFFECTS));
     fill(
@@ -56,11 +60,15 @@ export class EventTable {
   }
 
   #redraw() {
-    const { rows } = this.store.view;
+    const { rows, filter } = this.store.view;
+    const { events, trace } = this.store.run;
     const clear = link("Clear the filters", () => this.store.reset());
     this.#drawn.clear();
     this.body.style.height = `${(rows.length + 0.5) * ROW_HEIGHT}px`;
-    fill(this.body, rows.length === 0 && placeholder("No event matches. ", clear));
+    fill(
+      this.body,
+      rows.length === 0 && placeholder(noMatch("event", filter.search !== "" && events.length < trace.total), clear),
+    );
     this.#draw();
   }
 
@@ -129,8 +137,8 @@ export class EventTable {
       const click = () => this.store.expand(position);
       return element(`button.gap.${side}`, { title, click, tabindex: -1 }, `+${hidden}`);
     }
-    const omitted = (rows[position]?.id ?? 0) - (rows[position - 1]?.id ?? -1) - 1;
-    const title = `The report omits ${counted(omitted, "event")} here`;
+    const omitted = Math.floor((rows[position]?.id ?? 0) - (rows[position - 1]?.id ?? -1) - 1);
+    const title = `The report omits ${counted(omitted, "event")} in this part of the run`;
     return omitted > 0 && element(`span.gap.${side}`, { title }, "⋯");
   }
 }

@@ -3,6 +3,7 @@
 import { element, fill, find, findAll, link, soft } from "./dom.js";
 import { mountWatch } from "./field-panel.js";
 import { mountInspector } from "./inspector.js";
+import { counted } from "./lists.js";
 import { mountMetrics } from "./metrics.js";
 import { mountHistory, mountLogs } from "./records.js";
 import { EventTable } from "./table.js";
@@ -41,6 +42,21 @@ export function mountTabs(root, store) {
   connectLinks(root, store);
   mountWatch(find(root, ".watch"), store);
   mountSelection(find(root, ".selection"), store);
+  const notice = element("p.notice.missing", { role: "status" });
+  find(root, "header").append(notice);
+  store.subscribe(["missing"], () => {
+    fill(notice, store.view.missing && `The report does not include ${store.view.missing}.`);
+  });
+}
+
+/**
+ * Scrolls the page to the selected row. In a narrow window, the headline and the overview can fill the screen.
+ * @param {HTMLElement} root
+ */
+export function scrollToSelection(root) {
+  const target = root.querySelector(".missing:not(:empty), .tab.active :is(.event-row[aria-selected=true], .selected)");
+  const { top = 0, bottom = 0 } = target?.getBoundingClientRect() ?? {};
+  if (top < 0 || bottom > innerHeight) scrollBy(0, top - innerHeight / 2);
 }
 
 /** @param {HTMLElement} overview */
@@ -55,6 +71,11 @@ function overviewToggle(overview) {
 
 /** @param {HTMLElement} tab @param {Store} store */
 function mountTrace(tab, store) {
+  const { events, trace } = store.run;
+  const windows = (trace.windows ?? []).map(({ first, last }) => `from #${first} to #${last}`).join(" and ");
+  const included = `The report includes ${events.length.toLocaleString("en")} of ${counted(trace.total, "event")}.`;
+  const where = windows && ` It has every event ${windows}, and elsewhere only operations and selected events.`;
+  for (const notice of findAll(tab, ".notice")) fill(notice, events.length < trace.total && included + where);
   mountToolbar(find(tab, ".toolbar"), store);
   mountInspector(find(tab, ".inspector"), store);
   new EventTable(find(tab, ".event-table"), store);
@@ -76,7 +97,8 @@ function connectLinks(root, store) {
   for (const target of findAll(root, "[data-event]")) {
     target.addEventListener("click", () => {
       store.update({ tab: "trace" });
-      store.select(store.run.event(Number(target.dataset.event)));
+      store.selectEvent(Number(target.dataset.event));
+      scrollToSelection(root);
     });
   }
   store.subscribe(["selection"], () => {

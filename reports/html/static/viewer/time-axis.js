@@ -83,7 +83,7 @@ export class TimeAxis {
     const width = this.area.clientWidth;
     const { clock, data } = this.store.run;
     // Dates and timestamps from a history file need more room.
-    const labelWidth = clock.labels ? (clock.text(data.span[1]).length + 6) * LETTER_WIDTH : 0;
+    const labelWidth = clock.isInSeconds ? 0 : (clock.text(data.span[1]).length + 6) * LETTER_WIDTH;
     const ticks = clock.ticks(this.range, width / Math.max(TICK_SPACING, labelWidth));
     const axis = ticks.map(({ time, text }) => {
       const hasRoom = (1 - this.share(time)) * width > (text.length + 2) * LETTER_WIDTH;

@@ -6,12 +6,15 @@ import { counted, distinctSorted } from "./lists.js";
 
 /** @import { Store } from "./store.js" */
 
+/** A history may have a client for each operation. A search finds the others. */
+const MOST_CHOICES = 1000;
+
 /** @param {HTMLElement} toolbar @param {Store} store */
 export function mountToolbar(toolbar, store) {
   const { run } = store;
-  const nodeNames = run.trace.nodes.map((node) => node.name);
+  const nodeNames = [...run.clients, ...run.servers];
   const kinds = distinctSorted(run.events.map((event) => event.kind));
-  const messageTypes = distinctSorted(run.events.flatMap((event) => event.message?.type ?? []));
+  const messageTypes = distinctSorted(run.recorded.flatMap((event) => event.message?.type ?? []));
 
   const levels = levelButtons(store);
   const nodes = dropdown("Node", choices("All nodes", nodeNames), (node) => store.setFilter({ node }));
@@ -39,7 +42,7 @@ export function mountToolbar(toolbar, store) {
  * @param {string[]} names
  */
 export function choices(all, names) {
-  return [["", all], ...names.map((name) => [name, name])];
+  return [["", all], ...names.slice(0, MOST_CHOICES).map((name) => [name, name])];
 }
 
 /** @param {Store} store */

@@ -1,10 +1,12 @@
 // The rows of the overview: faults, operations, roles, and the owners of the key.
 
 import { distinctSorted, groupBy } from "./lists.js";
+import { clipped } from "./values.js";
 
 /** @import { Run } from "./run.js" */
 
-/** @typedef {{ start: number, end: number, text: string, style: string, operation?: number, node?: string }} Bar */
+/** @typedef {{ start: number, end: number, text: string, style: string } & BarDetails} Bar */
+/** @typedef {{ operation?: number, node?: string, isMerged?: boolean }} BarDetails */
 /** @typedef {{ name: string, bars: Bar[], isGroup?: boolean }} Track */
 
 /** With more clients or servers than this, several share a track. */
@@ -31,30 +33,21 @@ export function tracksOf(run, expandedGroups) {
 /** @param {Run} run @returns {Track} */
 function warmUpTrack({ data }) {
   const bar = { start: data.span[0], end: data.warmed_at, text: "warm-up", style: "warm-up" };
-  return { name: "warm-up", bars: data.warmed_at ? [bar] : [] };
+  return { name: "warm-up", bars: bar.start < bar.end ? [bar] : [] };
 }
 
 /** @param {Run} run @returns {Track[]} */
 function clientTracks({ data, operationsByClient }) {
   const clients = distinctSorted([...operationsByClient.keys()]);
-  const omitted = [
-    { start: data.span[0], end: data.operations_span[0], text: "not included", style: "omitted" },
-    { start: data.operations_span[1], end: data.span[1], text: "not included", style: "omitted" },
-  ].filter(({ start, end }) => start < end);
-  return [...groupBy(clients, (client) => clients.indexOf(client) % MOST_TRACKS).values()].map((sharing) => {
+  const omitted = data.omitted_spans.map(([start, end]) => ({ start, end, text: "not included", style: "omitted" }));
+  return clients.slice(0, MOST_TRACKS).map((_, track) => {
+    const sharing = clients.filter((_, position) => position % MOST_TRACKS === track);
     const operations = sharing.flatMap((client) => operationsByClient.get(client) ?? []);
     operations.sort((a, b) => a.start - b.start);
-    const bars = operations.map(({ index, start, end, request, response, outcome }) => {
-      const style = data.counterexample.includes(index) ? "counterexample" : outcome;
-      return {
-        start,
-        end: end ?? data.span[1],
-        text: `${request}: ${response}`,
-        style: index === data.culprit ? "culprit" : style,
-        operation: index,
-      };
+    const bars = operations.map(({ index, start, end, request, response, style }) => {
+      return { start, end: end ?? data.span[1], text: `${request}: ${response}`, style, operation: index };
     });
-    return { name: sharing.join(", "), bars: [...omitted, ...bars] };
+    return { name: clipped(sharing.join(", "), 200), bars: [...omitted, ...bars] };
   });
 }
 

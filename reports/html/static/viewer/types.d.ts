@@ -62,6 +62,7 @@ export type TraceEvent = {
   is_inferred?: boolean;
   key?: { reason: string; rank: number };
   isMain: boolean;
+  searchText?: string;
   index: number;
   place: string;
   label: string;
@@ -93,6 +94,8 @@ export type Operation = {
   error: string;
   start: number;
   end: number | null;
+  /** The outcome, or `culprit` or `counterexample`. */
+  style: string;
 };
 
 export type Interval = { name: string; text: string; nodes: string[]; start: number; end: number };
@@ -106,9 +109,13 @@ export type RunData = {
   span: Range;
   origin: number;
   warmed_at: number;
-  time_labels: [number, string][] | null;
+  base: string;
+  times: "clock" | "nanoseconds" | "numbers" | "dates" | "positions" | "none";
+  unit: number;
+  zone: number;
+  has_durations: boolean;
   operations: Operation[];
-  operations_span: Range;
+  omitted_spans: Range[];
   counterexample: number[];
   culprit: number | null;
   is_stuck: boolean;
@@ -135,6 +142,8 @@ export type View = {
   selection: Selection;
   filter: Filter;
   range?: Range;
+  /** The target of the last link, such as `event #7`, if the report omits it. */
+  missing?: string;
   field?: { node: string; path: Path };
   /** The source line to scroll to. */
   location?: Location;
