@@ -17,9 +17,8 @@ from msgspec.structs import replace
 from splitbrain.nemesis.fault import Effect
 from splitbrain.reports.events.schema import CONTEXT, ESSENTIAL, IMPORTANT, Event, Field, KeyEventReason, Trace
 from splitbrain.reports.formatting.text import pluralize
-from splitbrain.reports.terminal.event_table import milliseconds
 from splitbrain.reports.trace.conclusions import with_field, with_required_faults
-from splitbrain.reports.trace.fault_fields import faults_field
+from splitbrain.reports.trace.fault_fields import faults_field, no_return_field
 from splitbrain.reports.trace.key_reasons import with_key_reasons, with_ranked_faults
 
 from .counterfactuals import Counterfactuals
@@ -79,7 +78,7 @@ def with_point_of_no_return(trace: Trace, counterfactuals: Counterfactuals) -> T
     if time is None:
         return trace
     trace = with_key_reasons(trace, {event_at[time].id: KeyEventReason("point of no return", ESSENTIAL)})
-    trace = with_field(trace, Field("Point of no return", f"{milliseconds(time - trace.origin)} ms", event_at[time].id))
+    trace = with_field(trace, no_return_field(event_at[time], trace.origin))
     return replace(trace, conclusions=replace(trace.conclusions, point_of_no_return=event_at[time].id))
 
 

@@ -25,9 +25,9 @@ from splitbrain.reports.model.checked_run import CheckedRun
 from splitbrain.reports.model.failure import failure_of
 from splitbrain.reports.trace.conclusions import (
     with_executed_twice,
+    with_faults,
     with_field,
     with_minimal_faults,
-    with_required_faults,
 )
 from splitbrain.reports.trace.focus import Focus, focus_of
 from splitbrain.reports.trace.from_history import trace_of_history
@@ -121,7 +121,7 @@ class TraceRerun:
             trace = with_minimal_faults(trace, record.effects, self._focus.time)
         elif self._focus.stalled_since is not None and (absences := record.absences(record.effects)):
             # Absences are the faults that take servers away after the fault phase.
-            trace = with_required_faults(trace, absences[-1:], "Last fault before the stall")
+            trace = with_faults(trace, absences[-1:], "Last fault before the stall")
         counterfactuals = self._counterfactuals(trace) if with_counterfactuals else None
         if counterfactuals is None:
             return trace

@@ -20,12 +20,15 @@ def with_field(trace: Trace, field: Field) -> Trace:
     return replace(trace, conclusions=replace(trace.conclusions, fields=(*trace.conclusions.fields, field)))
 
 
-def with_required_faults(trace: Trace, effects: Sequence[Effect], label: str = "Required faults") -> Trace:
-    """List the faults that the failure depends on, and make their starts and ends key events."""
-    units = [effect.unit for effect in effects]
-    trace = with_ranked_faults(trace, units, KeyEventReason("required fault", IMPORTANT))
-    conclusions = replace(trace.conclusions, required_faults=(*trace.conclusions.required_faults, *units))
-    return with_field(replace(trace, conclusions=conclusions), faults_field(effects, trace.origin, label))
+def with_faults(trace: Trace, effects: Sequence[Effect], label: str) -> Trace:
+    """List the faults in a field, and make their starts and ends key events."""
+    trace = with_ranked_faults(trace, [each.unit for each in effects], KeyEventReason("required fault", IMPORTANT))
+    return with_field(trace, faults_field(effects, trace.origin, label))
+
+
+def with_required_faults(trace: Trace, effects: Sequence[Effect]) -> Trace:
+    conclusions = replace(trace.conclusions, required_faults=tuple(effect.unit for effect in effects))
+    return with_faults(replace(trace, conclusions=conclusions), effects, "Required faults")
 
 
 def with_minimal_faults(trace: Trace, effects: Sequence[Effect], failed_at: int) -> Trace:

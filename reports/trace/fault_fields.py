@@ -1,4 +1,4 @@
-"""The labelled field that lists the faults on which a failure depends."""
+"""The labelled fields for the faults on which a failure depends, and for the point from which it is inevitable."""
 
 from collections import Counter
 from collections.abc import Iterable
@@ -7,7 +7,7 @@ from typing import Final
 from splitbrain.nemesis.effects import coverage_name
 from splitbrain.nemesis.fault import REJECTING_SUFFIX, Effect
 
-from ..events.schema import Field
+from ..events.schema import Event, Field
 from ..formatting.labels import fault_name
 from ..terminal.event_table import milliseconds
 
@@ -23,6 +23,10 @@ def faults_field(effects: Iterable[Effect], origin: int, label: str = "Required 
     if len(names) > MAX_LISTED:
         return Field(label, f"{len(in_order)} in total, ending with {', '.join(names[-MAX_LISTED // 2 :])}")
     return Field(label, ", ".join(names) or "none")
+
+
+def no_return_field(event: Event, origin: int) -> Field:
+    return Field("Point of no return", f"{milliseconds(event.time - origin)} ms", event.id)
 
 
 def fault_label(effect: Effect) -> str:

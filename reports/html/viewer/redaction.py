@@ -5,6 +5,7 @@ omitted, because a crash description, an error or a warning can quote a log, a p
 """
 
 import dataclasses
+from collections.abc import Sequence
 from pathlib import PurePath
 from typing import Any, Final
 
@@ -18,11 +19,12 @@ from splitbrain.nemesis.family import OPERATIONS
 from splitbrain.nemesis.fault import Effect
 
 from ...events.row_context import RowContext
-from ...events.schema import ESSENTIAL, Event, FileCall, KeyEventReason, Message, Send, Trace, Window
+from ...events.schema import ESSENTIAL, Conclusions, Event, FileCall, KeyEventReason, Message, Send, Trace, Window
 from ...model.checked_run import CheckedRun
 from ...model.origin import CRASH, Origin
 from ...model.record import Crash, Finding, Liveness, RunRecord
 from ...model.server_record import ServerRecord
+from ...trace.fault_fields import faults_field, no_return_field
 from ...trace.history_events import nemesis_event
 from ...trace.table_rows import main_events
 
@@ -38,6 +40,7 @@ SHARED_FIELDS: Final[dict[type, str]] = {
     Operation: "index process f key input output outcome call return_ invoked completed node",
     ServerRecord: "names groups asked roles roles_are_polled unconfirmed",
     Trace: "format nodes total origin failure stall_start keys ownership",
+    Conclusions: "required_faults needs_no_fault point_of_no_return",
     Window: "first last",
     Event: "id time kind node sender sent server cause operation fault targets role previous_role synced",
     Send: "to receipts",
@@ -59,7 +62,7 @@ def redacted(run: CheckedRun) -> CheckedRun:
         history,
         [_verdict(verdict) for verdict in run.verdicts],
         run.servers and _shared(run.servers, logs=()),
-        run.trace and _trace(run.trace, EVENTS_WITH_SHARED_TEXT),
+        run.trace and _trace(run.trace, EVENTS_WITH_SHARED_TEXT, _conclusions(run.trace, run.record.effects)),
     )
 
 
@@ -67,10 +70,7 @@ def without_solution(run: CheckedRun) -> CheckedRun:
     """Return a lab's run without source code, state and logs. The student still needs the failure's description."""
     crashes = tuple(replace(crash, traceback=()) for crash in run.record.crashes)
     servers = run.servers and _shared(run.servers, logs=())
-    trace = None
-    if run.trace is not None:
-        trace = _trace(run.trace, (*EVENTS_WITH_SHARED_TEXT, "violation", "crash"))
-        trace = replace(trace, conclusions=run.trace.conclusions)
+    trace = run.trace and _trace(run.trace, (*EVENTS_WITH_SHARED_TEXT, "violation", "crash"), run.trace.conclusions)
     return CheckedRun(replace(run.record, crashes=crashes), run.history, run.verdicts, servers, trace)
 
 
@@ -109,6 +109,7 @@ def _record(record: RunRecord) -> RunRecord:
         sentence="the details of this run are redacted",
         facts=tuple((name, value) for name, value in has_no_path if name in SHARED_FACTS),
         command="",
+        required_kinds=record.required_kinds if record.required_kinds_text else None,
         effects=tuple(map(_shared, record.effects)),
         findings=tuple(_shared(finding, sentence=REDACTED) for finding in record.findings),
         liveness=_shared(record.liveness, sentence=record.liveness.sentence and REDACTED),
@@ -140,13 +141,25 @@ def _counterexample(evidence: Evidence) -> Evidence:
     return dataclasses.replace(evidence, operations=operations, relaxed=relaxed, stuck=None)
 
 
-def _trace(trace: Trace, kinds_with_text: tuple[str, ...]) -> Trace:
+def _conclusions(trace: Trace, effects: Sequence[Effect]) -> Conclusions:
+    """Rebuild the fields that have only fault types and times. The stored text of a field can quote anything."""
+    found, fields = trace.conclusions, []
+    if found.required_faults or found.needs_no_fault:
+        starts = {event.fault: event.time for event in reversed(trace.events) if event.kind == "fault"}
+        required = (each for each in effects if each.unit in found.required_faults)
+        retimed = (replace(_shared(each), started=starts.get(each.unit, each.started)) for each in required)
+        fields.append(faults_field(retimed, trace.origin))
+    fields += (no_return_field(event, trace.origin) for event in trace.events if event.id == found.point_of_no_return)
+    return _shared(found, fields=tuple(fields))
+
+
+def _trace(trace: Trace, kinds_with_text: tuple[str, ...], conclusions: Conclusions) -> Trace:
     # The choice of rows depends on state and code, so make it before they are removed.
     main = {event.id for event in main_events(trace, RowContext.of(trace))}
     events = tuple(
         _event(event, keeps_text=event.kind in kinds_with_text, is_key=event.id in main) for event in trace.events
     )
-    return _shared(trace, events=events, windows=tuple(map(_shared, trace.windows)))
+    return _shared(trace, events=events, windows=tuple(map(_shared, trace.windows)), conclusions=conclusions)
 
 
 def _event(event: Event, *, keeps_text: bool, is_key: bool) -> Event:

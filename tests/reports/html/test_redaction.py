@@ -6,8 +6,9 @@ from pathlib import Path
 
 import pytest
 from kv_project import splitbrain
+from msgspec import structs
 from report_data import all_text, runs_in
-from samples.handmade import record
+from samples.handmade import MS, record
 from samples.traced_run import page_of, traced_run
 from traced import needs_tracer
 
@@ -15,7 +16,7 @@ from splitbrain import run
 from splitbrain.bench.cli import main
 from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.storage.stored_run import read_run
-from splitbrain.reports.events.schema import Event, Message
+from splitbrain.reports.events.schema import Conclusions, Event, Field, Message
 from splitbrain.reports.html.viewer.redaction import redacted, without_solution
 from splitbrain.reports.model.origin import Origin
 from splitbrain.reports.model.record import Crash, Finding, Liveness
@@ -139,3 +140,22 @@ def test_a_stored_counterexample_keeps_its_relaxed_operations(tmp_path):
     evidence = redacted(read_run(result.directory)).verdicts[0].evidence[0]
     assert [operation.input for operation in evidence.relaxed] == [(("r", 1),)]
     assert evidence.elements == ((1, 2),)
+
+
+@pytest.mark.parametrize(("required", "text"), [((1,), "kill at 30.0 ms"), ((), "none")])
+def test_only_the_conclusions_without_free_text_are_kept(required, text):
+    stored = (Field("Required faults", MARKER), Field("Point of no return", MARKER, 0), Field(MARKER, "none"))
+    conclusions = Conclusions(
+        fields=stored, required_faults=required, needs_no_fault=not required, point_of_no_return=0
+    )
+    traced = replace(traced_run(events=(Event(id=0, time=5 * MS, kind="timer", node="s1"),)), record=record())
+    shared = redacted(replace(traced, trace=structs.replace(traced.trace, conclusions=conclusions)))
+    assert shared.trace.conclusions.fields == (Field("Required faults", text), Field("Point of no return", "5.0 ms", 0))
+    assert MARKER not in all_text(page_of(shared))
+
+
+def test_the_required_kinds_of_a_partly_shrunk_run_are_kept():
+    failed = replace(traced_run(), record=record(required_kinds=("network",), exclusion=MARKER))
+    text = all_text(page_of(redacted(failed)))
+    assert "network (by kind)" in text
+    assert MARKER not in text
