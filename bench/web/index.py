@@ -338,7 +338,9 @@ class RunIndex:
         return replace(section, groups=groups, failures=[self._failure(section, each) for each in failed if each.runs])
 
     def _failure(self, section: Section, group: Group) -> FailureGroupRow:
-        first = group.runs[0]
+        """The group's example is its first run whose required faults are known, or else its first run."""
+        explained = (run for run in group.runs if run.report and saved_example(self.find(run.path)).required_faults)
+        first = next(explained, group.runs[0])
         run = self.find(first.path) if first.report else None
         example = saved_example(run)
         return FailureGroupRow(

@@ -34,3 +34,9 @@ def failing_run(name: str, directory: Path) -> RunResult:
     # The trace must not depend on the machine's speed.
     with patch("splitbrain.bench.diagnosis.trace_rerun.MAX_CPU_SECONDS", inf):
         return run(test, directory, budget=Budget(None), trials=False)
+
+
+def kill_loses_a_write(directory: Path) -> RunResult:
+    """A run that is not shrunk, and whose reruns show that it requires a kill and has a point of no return."""
+    with patch("splitbrain.bench.diagnosis.trace_rerun.MAX_CPU_SECONDS", inf):
+        return run("exactly_once", directory, bug="answers-unlogged", seed=1, budget=Budget(None))

@@ -76,7 +76,9 @@ class Explanation:
 
     @property
     def required_effects(self) -> tuple[Effect, ...] | None:
-        return None if self.results is None else required_faults(self.results, is_shrunk=self.is_shrunk)
+        """None if unknown. Without shrinking, only the last few faults may have been tested."""
+        effects = self.results and required_faults(self.results)
+        return None if effects and not self.is_shrunk else effects
 
     @property
     def function(self) -> str:
@@ -106,15 +108,15 @@ class Explanation:
         return next((event for event in trace.events if event.position == trace.look_at[0]), None)
 
 
-def required_faults(results: Results, *, is_shrunk: bool) -> tuple[Effect, ...] | None:
-    """Return the effect of each fault that the failure requires, or None if unknown."""
+def required_faults(results: Results) -> tuple[Effect, ...] | None:
+    """Return the effect of each fault that the failure is known to require, or None if unknown."""
     if results.violation is None:
         return None
     record = results.record
     trace = results.record.story
     if not record.faults_begun or (trace is not None and trace.needs_no_fault):
         return ()
-    if trace is None or not is_shrunk:
+    if trace is None:
         return None
     # `needs` has the ids of the required faults. If it is empty, that does not prove that none is required.
     return tuple(effect for effect in record.effects if effect.unit in trace.needs) or None

@@ -69,10 +69,9 @@ def trend(entries: Mapping[str, StatusEntry], failure_db: FailureDatabase) -> li
 @lru_cache(maxsize=4096)
 def _read_example(directory: Path, _modified: int) -> SavedExample:
     """Cached until a file in the directory is replaced, because `serve` rebuilds its page every two seconds."""
-    minimized = read_results(directory / SHRUNK_DIR)
     original = read_results(directory)
-    results = minimized or original
+    results = read_results(directory / SHRUNK_DIR) or original
     if results is None or results.violation is None:
         return SavedExample()
-    faults = fault_list(required_faults(results, is_shrunk=bool(minimized))) or results.record.required_kinds_text
+    faults = fault_list(required_faults(results)) or results.record.required_kinds_text
     return SavedExample(results.violation.title, faults, short_command_label(original.record if original else None))
