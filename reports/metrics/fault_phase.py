@@ -126,7 +126,7 @@ def _sentences(record: RunRecord, history: History) -> Iterator[str]:
     if record.waited:
         yield f"faults were delayed by {duration(record.waited)} in total while the system recovered"
     sparkline = _sparkline(counts.succeeded)
-    yield f"successes during the fault phase: |{sparkline}| (in {counts.served_slices} of {SLICE_COUNT} slices)"
+    yield f"successes during the fault phase: `{sparkline}` (in {counts.served_slices} of {SLICE_COUNT} slices)"
 
 
 def _sparkline(counts: Sequence[int]) -> str:

@@ -217,6 +217,23 @@ def test_the_conclusions_and_raw_responses_concern_the_expected_value() -> None:
     assert responses_in_counterexamples(finished, verdicts) == (raw,)
 
 
+def test_the_raw_responses_include_each_write_of_an_expected_value() -> None:
+    run = RunBuilder("n1", "n2")
+    run.operation("c0", "n1", "write", 12, 100, 200)
+    run.operation("c1", "n1", "write", 14, 300, 460)
+    run.operation("c2", "n1", "write", 15, 310, 410)
+    run.operation("c0", "n2", "read", 12, 500, 510)
+    finished = run.failed().finished
+    verdict = invalid_verdict(finished.history, "stale read", [0, 2, 3])
+    verdicts = [replace_data(verdict, evidence=(replace_data(verdict.evidence[0], answers=("14", "15")),))]
+    raw = tuple(
+        Exchange(operation=index, kind="write", key="x", server="n1", request="", text="", meaning="ok")
+        for index in range(4)
+    )
+    finished = replace_data(finished, summary=replace_data(finished.summary, exchanges=raw))
+    assert responses_in_counterexamples(finished, verdicts) == raw
+
+
 @needs_tracer
 @pytest.mark.slow
 @pytest.mark.long

@@ -5,21 +5,24 @@ as an acknowledgement. An *exchange* is a request with its raw response.
 """
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 from splitbrain.checkers.verdict import Verdict
 from splitbrain.reports.model.suspect_writes import missed_write
 from splitbrain.systems.stores.exchange import Exchange
+lazy from splitbrain.reports.counterexample.explain import explanations
 
 from ..finished_run import AmbiguousResponse, FinishedRun
 from .ambiguities import describe_open_outcome
 
 
 def responses_in_counterexamples(run: FinishedRun, verdicts: Sequence[Verdict]) -> tuple[Exchange, ...]:
-    """Return the responses in each checker's first counterexample."""
+    """Return the responses of the operations that each checker's first counterexample lists or blames."""
     operations = set[int]()
-    counterexamples = [verdict.evidence[0] for verdict in verdicts if verdict.evidence]
-    for counterexample in counterexamples:
-        operations.update(op.index for op in counterexample.operations)
+    for verdict in (verdict for verdict in verdicts if verdict.evidence and run.summary.exchanges):
+        counterexample = verdict.evidence[0]
+        (explanation,) = explanations(replace(verdict, evidence=(counterexample,)), run.history)
+        operations.update(row.index for row in explanation.rows)
         if expected := missed_write(counterexample, run.history.operations):
             operations.add(expected.index)
     return tuple(exchange for exchange in run.summary.exchanges if exchange.operation in operations)
