@@ -5,8 +5,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from failing_runs import kill_loses_a_write
 from served_runs import LINE, served
 
+from splitbrain import run
 from splitbrain.bench.cli import main
 from splitbrain.reports.html.campaign_page import FailureGroupRow, ListedRun, Overview, TrendPoint, render_overview
 
@@ -185,3 +187,34 @@ def test_the_served_list_keeps_its_state_when_runs_arrive_and_compares_two(page:
         page.get_by_text("Compare two selected runs").click()
         for number, verdict in enumerate(("VALID", "INVALID")):
             page.locator("iframe").nth(number).content_frame.get_by_text(verdict, exact=True).first.wait_for()
+
+
+def test_serve_shows_the_required_faults_of_single_runs(page: Any, tmp_path: Path) -> None:
+    result = kill_loses_a_write(tmp_path / "default" / "analyzed")
+    run(result.test, tmp_path / "default" / "newer", trials=False)
+    with served(tmp_path) as server:
+        page.goto(server.url)
+        group = page.locator(".group", has_text="exactly_once")
+        assert group.locator("[data-label='Required faults']").inner_text() == "kill"
+        group.get_by_role("link", name="Open").click()
+        assert page.locator(".conclusions div").first.inner_text().startswith("Required faults: kill at")
+
+
+@pytest.mark.parametrize("is_served", [False, True])
+def test_an_example_links_back_to_its_open_group(is_served: bool, page: Any, tmp_path: Path) -> None:
+    runs, file = tmp_path / "my runs #1", tmp_path / "two.toml"
+    file.write_text(
+        'tests = [{ system = "ping_pong", bug = "previous-ping" }, { system = "mvcc", bug = "no-validation" }]'
+    )
+    options = ["--faults", "none", "--operations", "40", "--seeds", "2", "--keep", "1", "-j", "1"]
+    assert main.run(["campaign", str(file), *options, "--runs-dir", str(runs)]) == 1
+    with served(runs) as server:
+        for go_back in (page.get_by_role("link", name="Back to the campaign").click, page.go_back):
+            page.goto(f"{server.url}files/two/index.html" if is_served else (runs / "two" / "index.html").as_uri())
+            name = page.locator(".name b").nth(1).inner_text()
+            page.locator(".group a").nth(1).click()
+            page.locator(".report.ready").wait_for()
+            page.get_by_role("tab", name="Summary").click()
+            go_back()
+            page.locator(".expanded:visible").wait_for()
+            assert page.locator(".name [open] b").all_inner_texts() == [name]

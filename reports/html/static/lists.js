@@ -58,7 +58,19 @@ async function copyCommand(button, command) {
   setTimeout(() => button.replaceChildren(label), 1500);
 }
 
+/** Lets each report link back to this page, and opens the failure group that the address names. */
+function linkReports() {
+  for (const link of document.querySelectorAll("a")) {
+    const group = link.closest(".failures tbody")?.querySelector("details");
+    const address = location.pathname + (group ? `#${group.id}` : "");
+    link.search = `${new URLSearchParams({ campaign: address })}`;
+    link.addEventListener("click", () => history.replaceState(null, "", address)); // For the browser's Back button.
+  }
+  document.getElementById(location.hash.slice(1))?.setAttribute("open", "");
+}
+
 document.documentElement.classList.add("interactive");
+if (document.querySelector("main.campaign")) linkReports();
 searchBox?.addEventListener("input", applySearch);
 document.addEventListener("click", ({ target }) => {
   if (!(target instanceof HTMLElement)) return;
