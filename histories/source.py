@@ -47,6 +47,8 @@ class Source[H](Struct, frozen=True):
     """The file, for rereading it with different options or for a custom model."""
     began: int | None = None
     """The start time of the run, if the history comes from one. Reports show times relative to it."""
+    fault_ends: tuple[tuple[int, int], ...] = ()
+    """The id and end time of the run's faults. The history records a `heal` later, once the servers are ready again."""
     null_stands_for: int | None = None
     """The initial value that the file format prescribes. Reads of it were loaded as reads of null."""
     unjudged: str = ""

@@ -55,7 +55,7 @@ class FailedRun:
         # The trace marks the required point faults as the cause only if the run has no other point faults.
         required, has_no_others = last_faults_at_points(self.record.effects, self.required_fault_count)
         faults = injected_faults(
-            run.history,
+            self.checked.history,
             run.effects,
             power_failures={effect.unit: time for effect, time in run.power_failures},
             localized_ids=[effect.unit for effect in required if has_no_others],

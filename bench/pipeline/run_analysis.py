@@ -249,7 +249,7 @@ class RunAnalysis:
             record = msgspec.structs.replace(record, again=NO_PROMISE)  # The replay differed from the saved run.
         record = writer.with_own_command(record)
         writer.write_results(record, checked, finished.history, self._executed.events)
-        history = finished.history.with_source(began=record.started_at)
+        history = record.with_fault_ends(finished.history).with_source(began=record.started_at)
         self._checked = checked
         self.result = RunResult(
             test=self._prepared.test,

@@ -143,7 +143,7 @@ def explanations(verdict: Verdict, history: History, origin: int | None = None) 
     if not verdict.evidence:
         return ()
     clock = format_of(history, origin)
-    faults = spans(history.nemesis) if history.nemesis else None
+    faults = spans(history) if history.nemesis else None
     # An object store returns a tag, such as an ETag, with each value.
     has_tags = str(verdict.details.get("model")).partition(":")[0] == "objects"
     results = []

@@ -4,7 +4,8 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from splitbrain.histories.event import NemesisEvent
-from splitbrain.nemesis.fault import NO_TARGET, Effect
+from splitbrain.histories.history import History
+from splitbrain.nemesis.fault import NO_TARGET
 lazy from splitbrain.nemesis.family import PERMANENT
 
 from .labels import fault_name
@@ -24,16 +25,13 @@ class Span:
     detail: str
 
 
-def spans(events: Iterable[NemesisEvent], effects: Iterable[Effect] = ()) -> tuple[Span, ...]:
-    """Return a span for each fault, in start order. A `heal` ends all active faults except permanent failures.
-
-    A heal is recorded only once the servers are ready again. The `effects` have the times at which it ended each fault.
-    """
-    stopped: dict[int | None, int] = {effect.unit: effect.stopped for effect in effects if effect.stopped is not None}
+def spans(history: History) -> tuple[Span, ...]:
+    """Return a span for each fault, in start order. A `heal` ends all active faults except permanent failures."""
+    stopped: dict[int | None, int] = dict(history.source.fault_ends)
     starts: list[NemesisEvent] = []
     end_times: dict[int, int] = {}  # Like `ongoing`, by position in `starts`.
     ongoing: dict[int, NemesisEvent] = {}
-    for event in events:
+    for event in history.nemesis:
         if event.what == "start":
             ongoing[len(starts)] = event
             starts.append(event)

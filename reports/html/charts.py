@@ -278,7 +278,7 @@ def _steps[T](values: Sequence[T | None], y: Callable[[T], int], left: float) ->
 
 def _fault_ranges(run: CheckedRun, intervals: Intervals) -> list[tuple[float, float]]:
     ranges: list[tuple[float, float]] = []
-    for fault in active(spans(run.history.nemesis, run.record.effects), intervals.first, intervals.last):
+    for fault in active(spans(run.history), intervals.first, intervals.last):
         start = _x(intervals, fault.start)
         stop = SPAN if fault.stop is None else _x(intervals, fault.stop)
         if ranges and start <= ranges[-1][1]:

@@ -114,7 +114,7 @@ class _Timeline:
         self.height = ROW_HEIGHT * len(self._rows)
 
     def fault_shades(self) -> Iterator[str]:
-        for fault in spans(self._history.nemesis):
+        for fault in spans(self._history):
             stop = self._last if fault.stop is None else fault.stop
             if fault.start <= self._last and stop >= self._first:
                 x = self._x(fault.start)

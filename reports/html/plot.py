@@ -38,7 +38,7 @@ def latencies(history: History, axes: Axes | None = None) -> Axes:
     axes.set(xlabel="invoked (s)", ylabel="latency (ms)", yscale="log")
     if not has_durations(history):
         axes.set_title("This history has only logical times, so these are not real latencies.")
-    for number, fault in enumerate(active(spans(history.nemesis), first, last)):
+    for number, fault in enumerate(active(spans(history), first, last)):
         start = fault.start - origin
         stop = (last if fault.stop is None else fault.stop) - origin
         label = "fault" if number == 0 else None  # One legend entry for all faults.

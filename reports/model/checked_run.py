@@ -27,6 +27,9 @@ class CheckedRun:
     servers: ServerRecord | None = None
     trace: Trace | None = None
 
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "history", self.record.with_fault_ends(self.history))
+
     @cached_property
     def violation(self) -> Violation | None:
         return violation_of(self)

@@ -5,6 +5,7 @@ from typing import Literal, NamedTuple
 
 import msgspec
 
+from splitbrain.histories.history import History
 from splitbrain.nemesis.fault import Effect
 from splitbrain.systems.stores.exchange import Exchange
 
@@ -252,6 +253,11 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
     def command_label(self) -> str:
         """The words that introduce `command`: `Reproduce`, `Run again`, or a sentence with a caveat."""
         return COMMAND_LABELS.get(self.again, f"This {self.again}")
+
+    def with_fault_ends(self, history: History) -> History:
+        """Return the run's history with the times at which its faults ended."""
+        ends = tuple((effect.unit, effect.stopped) for effect in self.effects if effect.stopped is not None)
+        return history.with_source(fault_ends=ends) if ends else history
 
     def size(self, operations: int) -> Size:
         """Return the size of the run, given the number of operations in its history."""

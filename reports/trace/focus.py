@@ -62,7 +62,7 @@ class Focus:
 def focus_of(run: CheckedRun) -> Focus:
     """Return the focus of a run, which must have failed."""
     effects = run.record.effects
-    faults = spans(run.history.nemesis, effects)
+    faults = spans(run.history)
     first_violation = min((finding.time for finding in run.record.findings), default=None)
     read = run.violation.suspect_read if run.violation else None
     return replace(_of_failure(run), suspect_read=read, first_violation=first_violation, faults=faults, effects=effects)

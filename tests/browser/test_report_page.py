@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from failing_runs import EVERY_SYSTEM, failing_run
+from failing_runs import EVERY_SYSTEM, failing_run, kill_loses_a_write
 from report_viewer import LAPTOP, NARROW, WIDE, Viewer, report_viewer
 from samples.handmade import MS, Step, build, invalid_verdict, record
 
@@ -13,10 +13,12 @@ from splitbrain import check, linearizable, run
 from splitbrain.bench.cli import main
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.histories.history import History
+from splitbrain.nemesis.fault import Effect
 from splitbrain.reports.events.state import state_after
 from splitbrain.reports.html.run_page import render, render_check
 from splitbrain.reports.model.server_record import RoleSpan, ServerRecord
 from splitbrain.reports.trace.storage import read_trace
+from splitbrain.systems.stores.exchange import Exchange
 
 pytestmark = pytest.mark.slow
 
@@ -176,3 +178,68 @@ def test_an_order_opens_at_its_wrong_response_and_shows_states_without_a_script(
     page.set_viewport_size(WIDE)
     page.locator(".placed").last.hover(force=True)
     assert 'State before: 79\nState after: "</script>' in page.locator("[role=tooltip]:visible").inner_text()
+
+
+def stale_read(first: object = 1, second: object = 2, **more: Any) -> History:
+    writes: list[Step] = [(0, "write", first, None, "ok", 1, 2), (0, "write", second, None, "ok", 12, 14)]
+    return build([*writes, (1, "read", None, first, "ok", 190, 199)], **more)
+
+
+def test_a_healed_fault_has_the_same_end_in_every_tab(viewer: Viewer) -> None:
+    """The history records the heal only once the servers are ready."""
+    start = NemesisEvent(what="start", time=10 * MS, unit=0, fault="partition", targets=("s1",))
+    history = stale_read(nemesis=[start, NemesisEvent(what="heal", time=177 * MS)])
+    effect = Effect(unit=0, family="partition", started=10 * MS, stopped=152 * MS, targets=("s1",), count=1)
+    viewer.open(render(record(effects=(effect,), healed_at=177 * MS), history, [check(history, "register")]))
+    for tab in ("Counterexample", "Faults"):
+        viewer.tab(tab)
+        assert "0.010–0.152 s" in viewer.find(".tab").inner_text()
+
+
+def test_raw_requests_name_their_servers(viewer: Viewer) -> None:
+    attempts = [("n3", "not_leader"), (HOSTILE, "ok")]
+    responses = [
+        Exchange(operation=1, kind="write", key="x", server=server, request="PUT /x 2", text="", meaning=meaning)
+        for server, meaning in attempts
+    ]
+    history = stale_read()
+    viewer.open(render(record(responses=responses), history, [check(history, "register")]))
+    table = viewer.find("table", "Raw request")
+    assert table.locator("tr > :first-child").all_inner_texts() == ["Server", "n3", HOSTILE]
+
+
+def test_the_sparkline_has_twenty_slices_of_equal_width(viewer: Viewer) -> None:
+    history = build([(0, "write", 1, None, "ok", 20, 21), (0, "write", 2, None, "ok", 140, 141)])
+    viewer.open(render(record(), history, []))
+    viewer.tab("Faults")
+    sparkline = viewer.find(".tab p code")
+    assert sparkline.inner_text() == f"█{' ' * 18}█"
+    assert "monospace" in sparkline.evaluate("code => getComputedStyle(code).fontFamily")
+
+
+def test_values_that_differ_only_in_spaces_look_different(viewer: Viewer) -> None:
+    history = stale_read("a   b", "a b")
+    viewer.open(render(record(findings=()), history, [check(history, "register")]))
+    for selector in ("h1", ".description", "h3", "tr.proof"):
+        assert '"a   b"' in viewer.find(selector).inner_text()
+
+
+def test_a_redacted_copy_keeps_the_required_faults_and_the_point_of_no_return(
+    viewer: Viewer, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("webbrowser.open", lambda url: True)
+    report = kill_loses_a_write(tmp_path / "run").report
+    assert main.run(["show", str(report.parent), "--redacted", str(tmp_path / "shared.html")]) == 0
+    viewer.open(report.read_text())
+    expected = [text for text in viewer.texts(".conclusions div") if text.startswith(("Required", "Point of no"))]
+    assert len(expected) == 2
+    viewer.open((tmp_path / "shared.html").read_text())
+    assert viewer.texts(".conclusions div") == expected
+    viewer.find(".conclusions button").click()
+    assert viewer.selected == read_trace(report.parent).conclusions.point_of_no_return
+
+
+@pytest.mark.parametrize("address", ["javascript:alert(1)", "https://example.invalid/", "//example.invalid/", ""])
+def test_the_link_to_a_campaign_stays_on_the_same_host(address: str, viewer: Viewer) -> None:
+    viewer.open(render(record(), stale_read(), []), f"?campaign={address}")
+    assert viewer.find("header a").count() == 0

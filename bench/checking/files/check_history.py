@@ -273,6 +273,7 @@ class _Check(Struct, frozen=True):
         """Check one interpretation: normalize its operation names, choose the checkers, and run them."""
         options = self.options
         record = self._record()
+        original = record.with_fault_ends(original) if record else original
 
         # Normalize the operations. A workload's checkers expect its own operation names, so detect that first.
         may_detect_workload = self.run_dir is None and options.chosen is None and options.level is None

@@ -74,7 +74,7 @@ def reclassify_by_final_reads(
     if recovered_at is None:
         return checked
     models = {checker.name: model_in(checker) for checker in checkers}
-    all_faults = spans(history.nemesis)
+    all_faults = spans(history)
 
     def cover_all_servers(reads: Sequence[Operation]) -> bool:
         return len(servers) == 1 or {server_by_operation.get(read.index) for read in reads} >= set(servers)
@@ -214,7 +214,7 @@ def _was_replaced(result: Value, operations: Sequence[Operation]) -> bool:
 
 def _last_restart(history: History, families: Collection[str], start: int, end: int) -> Span | None:
     """Return the last fault of these types that ended between `start` and `end`."""
-    kills = [span for span in active(spans(history.nemesis), start, end) if span.family in families]
+    kills = [span for span in active(spans(history), start, end) if span.family in families]
     ended = (kill for kill in kills if kill.stop is not None and kill.stop <= end)
     return max(ended, key=lambda kill: kill.stop or 0, default=None)
 

@@ -28,7 +28,7 @@ class Interval(msgspec.Struct, frozen=True):
 
 def fault_intervals(run: CheckedRun, start: int, end: int) -> Iterator[Interval]:
     """Yield the faults that had targets."""
-    for fault in active(spans(run.history.nemesis, run.record.effects), start, end):
+    for fault in active(spans(run.history), start, end):
         text = truncate_text(fault_text(fault.family, fault.detail or ", ".join(fault.targets)), 300)
         stop = end if fault.stop is None else fault.stop
         yield Interval(sanitize_text(fault.family), text, fault.targets, fault.start, stop)
@@ -56,7 +56,7 @@ def _downtimes(run: CheckedRun, trace: Trace, end: int) -> list[Interval]:
     # A server runs during the disk stall of a `power` fault, whose second event is the power failure.
     last_event_times = {event.fault: event.time for event in trace.events if event.kind == "fault"}
     by_server: defaultdict[str, list[Interval]] = defaultdict(list)
-    for fault in spans(run.history.nemesis, run.record.effects):
+    for fault in spans(run.history):
         if fault.family not in STOPS:
             continue
         start = last_event_times.get(fault.unit, fault.start) if fault.family == "power" else fault.start

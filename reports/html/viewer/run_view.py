@@ -142,7 +142,7 @@ class RunView:
             replace(self.axis, first=first, last=last),
             concurrent,
             self.run.clients,
-            spans(history.nemesis, self.run.record.effects),
+            spans(history),
             self.run.servers,
             self.counterexample,
             cycle=bool(self.counterexample.cycle),
@@ -186,7 +186,7 @@ class RunView:
 
     @cached_property
     def faults(self) -> list[FaultRow]:
-        return fault_rows(self.run.record.effects, spans(self.run.history.nemesis, self.run.record.effects), self.clock)
+        return fault_rows(self.run.record.effects, spans(self.run.history), self.clock)
 
     @cached_property
     def fault_events(self) -> dict[int, int]:

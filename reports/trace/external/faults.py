@@ -66,7 +66,7 @@ def injected_faults(
     """Return the faults in start order. `power_failures` maps a fault id to the time at which the power failed."""
     effects_by_id: dict[int | None, Effect] = {effect.unit: effect for effect in effects}
     faults = []
-    for span in spans(history.nemesis, effects):
+    for span in spans(history):
         if span.detail.startswith(NO_TARGET):
             continue
         planned_start = (power_failures or {}).get(span.unit, span.start)

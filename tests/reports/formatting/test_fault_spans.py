@@ -1,14 +1,16 @@
 """Which fault was active when."""
 
 from collections import Counter
+from collections.abc import Iterable
 
 import pytest
-from samples.handmade import MS
+from samples.handmade import MS, record
 
 from splitbrain.histories.event import NemesisEvent
+from splitbrain.histories.history import History
 from splitbrain.nemesis.fault import Effect
 from splitbrain.reports.formatting import fault_spans
-from splitbrain.reports.formatting.fault_spans import active, describe_span, spans
+from splitbrain.reports.formatting.fault_spans import Span, active, describe_span, spans
 from splitbrain.reports.formatting.times import TimeFormat
 
 
@@ -16,15 +18,19 @@ def event(what: str, time: int, unit: int | None = None, fault: str | None = Non
     return NemesisEvent(what=what, time=time * MS, unit=unit, fault=fault, targets=("s1",) if fault else ())
 
 
+def spans_of(events: Iterable[NemesisEvent]) -> tuple[Span, ...]:
+    return spans(History(nemesis=events))
+
+
 def test_starts_and_stops_are_paired_by_unit() -> None:
-    found = spans(
+    found = spans_of(
         [event("start", 1, 0, "kill"), event("start", 2, 1, "kill"), event("stop", 3, 1), event("stop", 4, 0, "kill")]
     )
     assert [(span.unit, span.start, span.stop) for span in found] == [(0, 1 * MS, 4 * MS), (1, 2 * MS, 3 * MS)]
 
 
 def test_heal_ends_only_active_faults() -> None:
-    found = spans(
+    found = spans_of(
         [
             event("start", 1, 0, "kill"),
             event("stop", 2, 0, "kill"),
@@ -48,13 +54,13 @@ def test_a_stop_is_matched_only_with_active_faults(monkeypatch: pytest.MonkeyPat
 
     monkeypatch.setattr(fault_spans, "_ends", counting)
     number = 50
-    found = spans(event(what, time, time, "kill") for time in range(number) for what in ("start", "stop"))
+    found = spans_of(event(what, time, time, "kill") for time in range(number) for what in ("start", "stop"))
     assert [span.stop for span in found] == [time * MS for time in range(number)]
     assert set(compared.values()) == {1}
 
 
 def test_active_includes_both_ends() -> None:
-    found = spans([event("start", 2, 0, "kill"), event("stop", 4, 0, "kill")])
+    found = spans_of([event("start", 2, 0, "kill"), event("stop", 4, 0, "kill")])
     assert [bool(active(found, first * MS, last * MS)) for first, last in ((0, 1), (0, 2), (3, 3), (4, 9), (5, 9))] == [
         False,
         True,
@@ -66,5 +72,6 @@ def test_active_includes_both_ends() -> None:
 
 def test_a_healed_fault_ends_before_the_servers_are_ready() -> None:
     events = [event("start", 1, 0, "partition"), event("heal", 30)]
-    (partition,) = spans(events, [Effect(unit=0, family="partition", started=MS, stopped=5 * MS)])
+    effect = Effect(unit=0, family="partition", started=MS, stopped=5 * MS)
+    (partition,) = spans(record(effects=[effect]).with_fault_ends(History(nemesis=events)))
     assert partition.stop == 5 * MS

@@ -188,7 +188,7 @@ def test_the_table_of_faults_is_sorted_and_has_the_times_of_the_history() -> Non
         Effect(unit=1, family="kill", started=10 * MS, stopped=35 * MS),
         Effect(unit=2, family="pause", started=11 * MS, stopped=39 * MS),
     )
-    rows = fault_rows(effects, spans(history.nemesis), TimeFormat())
+    rows = fault_rows(effects, spans(history), TimeFormat())
     assert [(row.family, row.active) for row in rows] == [
         ("pause", "0.013–0.040 s"),
         ("kill", "0.020–0.030 s"),
