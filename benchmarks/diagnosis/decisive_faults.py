@@ -45,20 +45,9 @@ class Bug(NamedTuple):
 
 
 BUGS = (
-    Bug("viewstamped", "write-error-continues", 0),
-    Bug("viewstamped", "unsaved-snapshot", 3),
-    Bug("viewstamped", "view-before-log", 3),
-    Bug("viewstamped", "transfer-keeps-lease", 1),
-    Bug("raft", "failed-append-leaves-gap", 0),
-    Bug("raft", "commit-saved-before-snapshot", 1),
-    Bug("raft", "wall-clock-lease", 1),
-    Bug("paxos", "failed-install-ignored", 1),
-    Bug("paxos", "received-snapshot-not-synced", 1),
-    Bug("paxos", "leader-counts-unsynced-entries", 1),
     Bug("paxos", "append-after-partial-record", 0),
     Bug("paxos", "chunk-after-restart", 2),
     Bug("paxos", "deposed-leader-acknowledges", 0),
-    Bug("raft", "commit-beyond-matched-entries", 0),
     Bug("raft", "failed-transfer-blocks-writes", 1),
     Bug("raft", "request-ids-not-replicated", 1),
     Bug("viewstamped", "read-before-replay", 0),
@@ -73,6 +62,7 @@ BUGS = (
     Bug("sharded", "retry-after-move-applied-twice", 1),
     Bug("sharded", "truncation-stops-too-early", 2),
 )
+"""The key events were not tuned on these. The other bugs were used for tuning, or have no single decisive fault."""
 SHARDED_SERVERS = ("coordinator1", "east1", "east2", "east3", "west1", "west2", "west3")
 RANDOM_FAULTS = 12
 RANDOM_FAULT_TYPES = (
