@@ -98,6 +98,16 @@ def test_matches_outside_of_the_zoom_are_listed_too(viewer: Viewer) -> None:
     assert viewer.find(".interval.selected[title*='v199.']").count() == 1
 
 
+@pytest.mark.parametrize("zoom", [(5, 15), (12, 15), (15, 25)])
+def test_selecting_an_operation_that_is_partly_visible_keeps_the_zoom(zoom: tuple[int, int], viewer: Viewer) -> None:
+    history = build([(0, "write", 1, None, "ok", 0, 1), (0, "write", "a  b", None, "ok", 10, 20)])
+    link = f"range={zoom[0] * MS}_{zoom[1] * MS}"
+    viewer.open(render(record(), history, []), f"#tab=history&{link}")
+    viewer.find("tbody tr").click()
+    assert 'write x = "a  b"' in viewer.find("tr.selected").inner_text()
+    assert viewer.page.evaluate("location.hash").endswith(link)
+
+
 def test_a_time_matches_only_as_a_whole(viewer: Viewer) -> None:
     viewer.open(page_of_writes(900, is_valid=False))
     search(viewer, "History", "1000.0")

@@ -71,6 +71,11 @@ export class Run {
     return found?.id === id ? found : undefined;
   }
 
+  /** @param {number | undefined} index */
+  operation(index) {
+    return this.data.operations.find((operation) => operation.index === index);
+  }
+
   /** @param {number} operation */
   eventsOf(operation) {
     return this.events.filter((event) => event.operation === operation);

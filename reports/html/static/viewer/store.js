@@ -60,7 +60,11 @@ export class Store {
   select(event, item = {}) {
     if (!event) return;
     const selection = { event, time: event.time, operation: event.operation, ...item };
-    this.moveTo([selection.time]);
+    // An operation that reaches into the range is visible already.
+    const operation = this.run.operation(selection.operation);
+    const left = this.view.range?.[0] ?? 0;
+    const isOpenAtLeft = operation && operation.start <= left && left <= (operation.end ?? Infinity);
+    if (!isOpenAtLeft) this.moveTo([selection.time, operation?.start ?? selection.time]);
     this.update({ selection, rows: this.#rowsWith([event]), location: undefined, missing: undefined });
   }
 
@@ -73,7 +77,7 @@ export class Store {
 
   /** @param {number} index */
   selectOperation(index) {
-    const operation = this.run.data.operations.find((operation) => operation.index === index);
+    const operation = this.run.operation(index);
     const events = this.run.eventsOf(index);
     if (events.length > 0) {
       this.select(events.find((event) => event.kind === "complete") ?? events[0]);

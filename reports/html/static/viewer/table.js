@@ -38,14 +38,11 @@ export class EventTable {
   }
 
   #layOut() {
-    const { clock, recorded: events } = this.store.run;
-    const longestPlace = events.reduce((longest, event) => Math.max(longest, event.place.length), 4);
+    const { clock, data, recorded } = this.store.run;
+    const longestPlace = recorded.reduce((longest, event) => Math.max(longest, event.place.length), 4);
     this.pane.style.setProperty("--place", `${Math.min(longestPlace, 20)}ch`);
-    this.pane.style.setProperty(
-      "--time",
-      `${Math.max(4, ...events.slice(-9).map((event) => clock.number(event.time).length)) + 1}ch`,
-    );
-    const hasEffects = events.some((event) => event.effect);
+    this.pane.style.setProperty("--time", `${Math.max(4, clock.number(data.span[1]).length) + 1}ch`);
+    const hasEffects = recorded.some((event) => event.effect);
     this.lanes.layOut(this.pane.clientWidth * (hasEffects ? LANE_SHARE : LANE_SHARE_WITHOUT_EFFECTS));
     fill(
       this.heading,
