@@ -77,7 +77,7 @@ class Explanation:
     @property
     def required_effects(self) -> tuple[Effect, ...] | None:
         """None if unknown. Without shrinking, only the last few faults may have been tested."""
-        effects = self.results and required_faults(self.results)
+        effects = None if self.results is None else required_faults(self.results)
         return None if effects and not self.is_shrunk else effects
 
     @property
