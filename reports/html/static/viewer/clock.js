@@ -4,7 +4,6 @@
 
 const MILLISECOND = 1e6;
 const SECOND = 1e9;
-const DECIMAL = new Intl.NumberFormat("en", { useGrouping: false, maximumFractionDigits: 9 });
 
 export class Clock {
   /** @param {RunData} data */
@@ -32,7 +31,9 @@ export class Clock {
     const exact = this.base + BigInt(Math.round(time));
     if (times === "dates") return timeOfDay(exact + BigInt(zone));
     if (times === "positions") return String(exact + 1n);
-    return exact % BigInt(unit) ? DECIMAL.format(Number(`${exact}e-${Math.log10(unit)}`)) : `${exact / BigInt(unit)}`;
+    if (exact % BigInt(unit) === 0n) return String(exact / BigInt(unit));
+    const number = Number(`${exact}e-${Math.log10(unit)}`);
+    return Math.abs(number) < 1e-6 ? number.toFixed(9).replace(/0+$/, "") : String(number);
   }
 
   /** @param {number} time */
