@@ -12,7 +12,7 @@ from ..formatting.fault_spans import active
 from ..formatting.operation_values import written
 from .key_reasons import events_of_fault
 from .selection import RECENT_COUNT, Selection, last_of_each, message_type
-from .shown_faults import NEAREST_FAULTS, shown_faults
+from .shown_faults import shown_faults
 
 
 def select_carriers(selection: Selection, operation: Operation) -> None:
@@ -99,8 +99,7 @@ def select_faults(selection: Selection, involved: Collection[str]) -> None:
     moments = [selection.index.by_id[id].time for id, key in selection.reasons.items() if key.rank <= IMPORTANT]
     of_faults = [event for event in selection.events if event.fault is not None or event.kind in ("fault", "heal")]
     faults = active(selection.focus.faults, 0, selection.events[-1].time)
-    for position, fault in enumerate(shown_faults(faults, selection.focus.effects, moments, involved)):
-        rank = IMPORTANT if position < NEAREST_FAULTS else RELEVANT
+    for fault, rank in shown_faults(faults, selection.focus.effects, moments, involved).items():
         selection.add(events_of_fault(of_faults, fault.unit), rank, "fault")
 
 

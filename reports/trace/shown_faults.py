@@ -6,6 +6,7 @@ from typing import Final
 from splitbrain.nemesis.family import CLOCKS, FILE_ERRORS, KILLS, OPERATIONS, STORAGE
 from splitbrain.nemesis.fault import Effect
 
+from ..events.schema import IMPORTANT, RELEVANT
 from ..formatting.fault_spans import Span
 
 MAX_FAULTS: Final = 10
@@ -16,8 +17,8 @@ NEAREST_FAULTS: Final = 3
 
 def shown_faults[S: Span](
     faults: Sequence[S], effects: Sequence[Effect], moments: Collection[int], servers: Collection[str]
-) -> list[S]:
-    """Return the faults to show, the nearest first. `faults` are those before the failure, in start order.
+) -> dict[S, int]:
+    """Return the faults to show, with their ranks. `faults` are those before the failure, in start order.
 
     If there are too many, keep the last one of each kind, so that no required kind is missing. Then fill up with those
     that are nearest to the `moments`. The other important events happened at these times, and on these `servers`.
@@ -25,12 +26,12 @@ def shown_faults[S: Span](
     effect_of: dict[int | None, Effect] = {effect.unit: effect for effect in effects}
     if len(faults) > MAX_FAULTS:
         faults = [fault for fault in faults if not _is_idle(effect_of.get(fault.unit))]
-    nearest_first = sorted(faults, key=lambda fault: _remoteness(fault, moments))
     last_of_kind = {_kind(fault, effect_of.get(fault.unit), servers): fault for fault in faults}
-    shown = {*last_of_kind.values(), *nearest_first[:NEAREST_FAULTS]}
+    shown = {fault: IMPORTANT if _changed(fault, servers) else RELEVANT for fault in last_of_kind.values()}
+    nearest_first = sorted(faults, key=lambda fault: _remoteness(fault, moments))
+    shown |= dict.fromkeys(nearest_first[:NEAREST_FAULTS], IMPORTANT)
     others = [fault for fault in nearest_first if fault not in shown]
-    shown.update(others[: max(0, MAX_FAULTS - len(shown))])
-    return [fault for fault in nearest_first if fault in shown]
+    return shown | dict.fromkeys(others[: max(0, MAX_FAULTS - len(shown))], RELEVANT)
 
 
 def _is_idle(effect: Effect | None) -> bool:
@@ -39,11 +40,14 @@ def _is_idle(effect: Effect | None) -> bool:
 
 
 def _kind(fault: Span, effect: Effect | None, servers: Collection[str]) -> Hashable:
-    """Some faults outlast their end, as a restart or a lost sector does. They count separately for each server."""
-    is_lasting = fault.family in (*KILLS, *CLOCKS, *FILE_ERRORS, *STORAGE)
-    changed_servers = frozenset(fault.targets).intersection(servers if is_lasting else ())
     variant = effect and (effect.kind, bool(effect.losses), effect.place is not None)
-    return fault.family, variant, changed_servers
+    return fault.family, variant, _changed(fault, servers)
+
+
+def _changed(fault: Span, servers: Collection[str]) -> frozenset[str]:
+    """Return the servers on which the fault outlasts its end, as a restart or a lost sector does."""
+    is_lasting = fault.family in (*KILLS, *CLOCKS, *FILE_ERRORS, *STORAGE)
+    return frozenset(fault.targets).intersection(servers if is_lasting else ())
 
 
 def _remoteness(fault: Span, moments: Collection[int]) -> tuple[int, ...]:

@@ -28,7 +28,7 @@ from ...formatting.fault_spans import active
 from ...model.record import Crash, Finding
 from ...traffic.transfer import Transfer
 from ..focus import expected_writes
-from ..shown_faults import NEAREST_FAULTS, shown_faults
+from ..shown_faults import shown_faults
 from . import refs
 from .faults import InjectedFault
 from .leader_changes import elections, failovers
@@ -256,8 +256,8 @@ def _last_requests(observed: ExternalTimeline, server: str, until: int, since: i
 def _faults(observed: ExternalTimeline, important: Sequence[Ref], until: int) -> Selected:
     faults = active(observed.faults, 0, until)
     moments, servers = [ref.time for ref in important], {_server_at(observed, ref) for ref in important}
-    for position, fault in enumerate(shown_faults(faults, observed.run.record.effects, moments, servers)):
-        yield fault.ref, KeyEventReason("fault", IMPORTANT if position < NEAREST_FAULTS else RELEVANT)
+    for fault, rank in shown_faults(faults, observed.run.record.effects, moments, servers).items():
+        yield fault.ref, KeyEventReason("fault", rank)
     if observed.is_minimal:
         yield from ((fault.ref, KeyEventReason("required fault", IMPORTANT)) for fault in faults)
     localized = [fault for fault in faults if fault.is_localized]

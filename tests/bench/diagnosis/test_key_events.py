@@ -50,7 +50,7 @@ def test_a_dropped_copy_and_its_partition(tmp_path):
     (dropped,) = selected(trace, IMPORTANT, kind="drop", sender="s1", node="s3")
     assert (dropped.cause, dropped.message.fields) == (write.id, {"key": "z", "value": 13})
     assert selected(trace, id=trace.conclusions.look_at[0], node="s3", type="Get")
-    assert trace.conclusions.required_faults == (1, 2)  # The kill drops the other copy.
+    assert sorted(trace.conclusions.required_faults) == [0, 1, 2]  # The kill drops the other copy.
     assert selected(trace, IMPORTANT, kind="fault", fault=2)
     at = write.sends[0].at
     assert "send(" in trace.functions[at.function].source[at.line - trace.functions[at.function].first_line]
