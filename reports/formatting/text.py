@@ -44,7 +44,7 @@ def either(alternatives: Sequence[str]) -> str:
 
 def format_value(value: Value, limit: int = 60) -> str:
     """Format a value as JSON, without rounding. Beyond `limit` characters, show its start, end and length."""
-    return sanitize_text(dumps(value, ensure_ascii=False), limit)
+    return sanitize_text(str(value) if type(value) is int else dumps(value, ensure_ascii=False), limit)
 
 
 def sanitize_text(text: str, limit: int = 200) -> str:

@@ -1,7 +1,7 @@
 """Lays out the latency and throughput plots of all operations, and of each operation type.
 
 `templates/charts.html` draws them, and `static/viewer/metrics.js` zooms them with the overview. x runs from 0 to `SPAN`
-along the time axis, and y is in pixels from the top of a plot. The operations that the overview shows have exact
+along the time axis, and y is in pixels from the top of a plot. The operations around the failure have exact
 positions. The others are rounded and merged, which bounds the page size without dropping any.
 
 The *culprit* is the operation whose response is reported as wrong. `info` is an unknown outcome.

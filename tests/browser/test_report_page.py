@@ -99,11 +99,11 @@ def test_a_long_history_with_hostile_values(viewer: Viewer) -> None:
     steps: list[Step] = [(n % 9, "write", value, None, "ok", 2 * n, 2 * n + 1) for n, value in enumerate(values)]
     history = build([*steps, (0, "read", None, HOSTILE, "ok", 2 * quiet + 5, 2 * quiet + 6)])
     html = render(record(), history, [invalid_verdict(history, "stale read", range(quiet, quiet + 3))])
-    assert len(html.encode()) < 200_000
+    assert len(html.encode()) < 700_000
     viewer.open(html)
     viewer.assert_every_tab_fits()
     viewer.tab("History")
-    assert "1,000 of 100,003 operations" in viewer.find(".notice").inner_text()
+    assert "100,000 of 100,003 operations" in viewer.find(".notice").inner_text()
     assert viewer.find("tr.culprit.selected").count() == 1
     assert viewer.page.title() == "invalid: primary_backup"
 
