@@ -1,4 +1,4 @@
-"""Programs that follow the manual of 0.13 work, and the data that any release stored opens. See README.md."""
+"""Programs that follow the manual of 0.13 or later work, and the data that any release stored opens. See README.md."""
 
 import os
 import subprocess
