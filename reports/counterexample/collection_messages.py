@@ -10,7 +10,7 @@ from collections.abc import Iterator
 
 from splitbrain.histories.operation import Operation, Value
 
-from ..formatting.text import format_key, format_value
+from ..formatting.text import format_value
 from .context import AnomalyContext
 
 
@@ -24,9 +24,9 @@ def element_missing(case: AnomalyContext) -> Iterator[str]:
         for add in adds:
             if elements is not None and _typed(add.input) not in elements and add.precedes(reader):
                 yield (
-                    f"process {reader.process} read{_key_text(case)} without "
-                    f"{format_value(add.input, 40)}{_time_text(case, reader)} "
-                    f"(already added by process {add.process}{_time_text(case, add)})"
+                    f"process {reader.process} read{case.key_text()} without "
+                    f"{format_value(add.input, 40)}{case.time_text(reader)} "
+                    f"(already added by process {add.process}{case.time_text(add)})"
                 )
 
 
@@ -46,7 +46,7 @@ def element_from_nowhere(case: AnomalyContext) -> Iterator[str]:
         inserted = {_typed(op.input) for op in case.scope if op.f == insert}
         unexpected = next((value for value in returned if value is not None and _typed(value) not in inserted), None)
         if unexpected is not None:
-            where = _key_text(case, preposition) + _time_text(case, reader)
+            where = case.key_text(preposition) + case.time_text(reader)
             yield (
                 f"process {reader.process} {verb} {format_value(unexpected, 40)}{where}, "
                 f"which no operation in this history {insert}s"
@@ -62,7 +62,7 @@ def taken_twice(case: AnomalyContext) -> Iterator[str]:
             if one.output is not None and _typed(one.output) == _typed(other.output) and enqueue_count == 1:
                 yield (
                     f"process {one.process} and process {other.process} both dequeued {format_value(one.output, 40)}"
-                    f"{_key_text(case, ' from ')} ({_time_text(case, one)[1:]}, {_time_text(case, other)[1:]}), "
+                    f"{case.key_text(' from ')} ({case.time_text(one)[1:]}, {case.time_text(other)[1:]}), "
                     "but it was enqueued only once"
                 )
 
@@ -76,8 +76,8 @@ def popped_twice(case: AnomalyContext) -> Iterator[str]:
         if first is not second and _returned(first, second.output) and pushes == 1:
             yield (
                 f"process {second.process} popped "
-                f"{format_value(second.output, 40)}{_key_text(case, ' from ')}{_time_text(case, second)} "
-                f"(pushed once, also popped by process {first.process}{_time_text(case, first)})"
+                f"{format_value(second.output, 40)}{case.key_text(' from ')}{case.time_text(second)} "
+                f"(pushed once, also popped by process {first.process}{case.time_text(first)})"
             )
 
 
@@ -94,7 +94,7 @@ def overtaken(case: AnomalyContext) -> Iterator[str]:
             for taker in _successful(case, "dequeue"):
                 overtakes = _returned(taker, second.input) and all(map(taker.precedes, dequeues_of_first))
                 if overtakes and _count_calls(case, "enqueue", second.input) == 1:
-                    where = _key_text(case, " from ") + _time_text(case, taker)
+                    where = case.key_text(" from ") + case.time_text(taker)
                     yield (
                         f"process {taker.process} dequeued {format_value(second.input, 40)}{where} "
                         f"(skipped {format_value(first.input, 40)}: enqueued earlier, {fate})"
@@ -109,10 +109,10 @@ def went_back(case: AnomalyContext) -> Iterator[str]:
     for later in reads:
         for earlier in reads:
             if earlier.precedes(later) and _number(later) < _number(earlier):
-                key = _key_text(case, " ", " =")
+                key = case.key_text(" ", " =")
                 yield (
-                    f"process {later.process} read{key} {later.output}{_time_text(case, later)}, "
-                    f"expected at least {earlier.output} (read by process {earlier.process}{_time_text(case, earlier)})"
+                    f"process {later.process} read{key} {later.output}{case.time_text(later)}, "
+                    f"expected at least {earlier.output} (read by process {earlier.process}{case.time_text(earlier)})"
                 )
 
 
@@ -126,8 +126,8 @@ def held_by_two(case: AnomalyContext) -> Iterator[str]:
             releases = [op for op in case.scope if op.f == "release" and op.process == first.process]
             if not any(first.call < op.call < (second.return_ or 0) for op in releases):
                 yield (
-                    f"process {second.process} acquired the lock{_time_text(case, second)} "
-                    f"(still held: acquired by process {first.process}{_time_text(case, first)})"
+                    f"process {second.process} acquired the lock{case.time_text(second)} "
+                    f"(still held: acquired by process {first.process}{case.time_text(first)})"
                 )
 
 
@@ -158,12 +158,3 @@ def _increases(operation: Operation) -> bool:
 def _number(operation: Operation) -> int:
     assert isinstance(operation.output, int)
     return operation.output
-
-
-def _key_text(case: AnomalyContext, before: str = " ", after: str = "") -> str:
-    return "" if case.key is None else before + format_key(case.key) + after
-
-
-def _time_text(case: AnomalyContext, operation: Operation) -> str:
-    """Return the completion time with a leading space, as in ` at 1.204 s`, or "" if it is unknown."""
-    return case.clock.when(operation.completed)

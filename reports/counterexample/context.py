@@ -9,7 +9,7 @@ from splitbrain.checkers.verdict import VanishedWrite
 from splitbrain.histories.operation import Operation, Value
 
 from ..formatting.implied_values import installs, observed_value, refused
-from ..formatting.text import either
+from ..formatting.text import either, format_key
 from ..formatting.times import TimeFormat
 
 MAX_OBSERVERS: Final = 30
@@ -52,6 +52,13 @@ class AnomalyContext(Struct, frozen=True):
         if self.valid_responses:
             return either(self.valid_responses)
         return f"a result such as {either([self.example_response])}" if self.example_response else ""
+
+    def key_text(self, before: str = " ", after: str = "") -> str:
+        return "" if self.key is None else before + format_key(self.key) + after
+
+    def time_text(self, operation: Operation) -> str:
+        """Return the completion time with a leading space, as in ` at 1.204 s`, or "" if it is unknown."""
+        return self.clock.when(operation.completed)
 
     def observers(self) -> tuple[Operation, ...]:
         """Return the counterexample's operations that observed a value: the culprit, then the latest first."""

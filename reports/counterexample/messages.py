@@ -58,7 +58,7 @@ def _never_written(case: AnomalyContext) -> Iterator[str]:
         has_appends = any(operation.f == "append" for operation in case.scope)
         if isinstance(value, str) and has_appends:
             if not can_be_composed(value, case.scope):
-                on_key = _key_text(case, " on ")
+                on_key = case.key_text(" on ")
                 yield f"{_observation_text(case, reader)}, which no sequence of puts and appends{on_key} produces"
         elif not attempts and value is not None:
             written = (attempt.value for op in case.scope if (attempt := attempted_value(op)) is not None)
@@ -66,7 +66,7 @@ def _never_written(case: AnomalyContext) -> Iterator[str]:
                 (other for other in written if type(other) is not type(value) and str(other) == str(value)), None
             )
             yield f"{_observation_text(case, reader)}, but " + (
-                f"no operation writes {format_value(value, 40)}{_key_text(case, ' to ')}"
+                f"no operation writes {format_value(value, 40)}{case.key_text(' to ')}"
                 if lookalike is None
                 else f"{format_value(lookalike, 40)} was written: {format_value(value, 40)} has a different type"
             )
@@ -89,7 +89,7 @@ def _refused_yet_visible(case: AnomalyContext) -> Iterator[str]:
                 (only,) = attempts
                 yield (
                     f"{observation}, but the only operation that {verb}, {_attributed(only, reader)}, "
-                    f"{_refusal(only)}{_time_text(case, only)}"
+                    f"{_refusal(only)}{case.time_text(only)}"
                 )
             else:
                 yield f"{observation}, but every operation that {verb} failed"
@@ -102,7 +102,7 @@ def _explained_by_refusal(case: AnomalyContext) -> Iterator[str]:
         observation = _observation_text(case, case.culprit)
         yield (
             f"{observation}, which is possible if {_attributed(write, case.culprit)} took effect "
-            f"(reported as failed{_time_text(case, write)})"
+            f"(reported as failed{case.time_text(write)})"
         )
 
 
@@ -112,9 +112,9 @@ def _of_another_key(case: AnomalyContext) -> Iterator[str]:
     if case.culprit is not None and write is not None and seen is not None:
         value = format_value(seen.value, 40)
         yield (
-            f"{_observation_text(case, case.culprit)}, but no operation writes {value}{_key_text(case, ' to ')}: "
+            f"{_observation_text(case, case.culprit)}, but no operation writes {value}{case.key_text(' to ')}: "
             f"process {write.process} {'wrote' if write.outcome == 'ok' else 'tried to write'} {value} "
-            f"to {format_key(write.key)}{_time_text(case, write)}"
+            f"to {format_key(write.key)}{case.time_text(write)}"
         )
 
 
@@ -216,26 +216,26 @@ def _swapped_twice(case: AnomalyContext) -> Iterator[str]:
             if len(writers) > 1 or (writers and old.value is None):
                 continue
             why = _only_one_writes(case, old.value) if writers else f"no operation writes {format_value(old.value, 40)}"
-            requests = ", ".join(request(op, 40) + _time_text(case, op) for op in (first, second))
+            requests = ", ".join(request(op, 40) + case.time_text(op) for op in (first, second))
             names = client_names((first, second, *case.scope))
             is_one_client = names[first.process] == names[second.process]
             outcome = "succeeded twice" if is_one_client else f"and process {second.process} both succeeded"
             yield (
                 f"process {first.process} {outcome} in replacing"
-                f"{_key_text(case, ' ', ' =')} {format_value(old.value, 40)} ({requests}), but {why}"
+                f"{case.key_text(' ', ' =')} {format_value(old.value, 40)} ({requests}), but {why}"
             )
 
 
 def _conditional_write(case: AnomalyContext) -> Iterator[str]:
     """Describe the culprit's response from an object store. The rows show the other operations."""
     culprit = case.culprit
-    on = _key_text(case, " on ")
+    on = case.key_text(" on ")
     if culprit is None or culprit.f == "get" or case.constraints == 1:
         return
     operation = f"process {culprit.process}'s `{request(culprit, 40)}`{on}"
     outcome = "was rejected" if culprit.output is False else "succeeded"
     conclusion = f"these {case.constraints} operations are not linearizable"
-    yield f"{operation} {outcome}{_time_text(case, culprit)}, so {conclusion}"
+    yield f"{operation} {outcome}{case.time_text(culprit)}, so {conclusion}"
 
 
 def _appended_twice(case: AnomalyContext) -> Iterator[str]:
@@ -263,7 +263,7 @@ def _another_total(case: AnomalyContext) -> Iterator[str]:
         if (total > other_total) == (case.anomaly == "money appeared"):  # The difference must match the anomaly's name.
             yield (
                 f"{_observation_text(case, case.culprit)}, a total of {total} (process {other.process} read a total of "
-                f"{other_total}{_time_text(case, other)})"
+                f"{other_total}{case.time_text(other)})"
             )
 
 
@@ -286,7 +286,7 @@ def _generic(case: AnomalyContext) -> str:
         return f"{_observation_text(case, case.culprit)}, which no linearization allows"
     if case.culprit is not None and (observed_value(case.culprit) or case.culprit.f not in WRITERS):
         return f"{_observation_text(case, case.culprit)}, so {subject} are not linearizable"
-    return f"there is no linearization of {subject}{_key_text(case, ' on ')}"
+    return f"there is no linearization of {subject}{case.key_text(' on ')}"
 
 
 Finder = Callable[[AnomalyContext], Iterator[str]]
@@ -376,18 +376,18 @@ def _observation_text(case: AnomalyContext, operation: Operation) -> str:
     """Describe the value that an operation observed, as in `process 3 read x = 4 at 1.204 s`, or else its response."""
     seen = observed_value(operation)
     if seen is None:
-        request_text = f"{request(operation, 40)}{_key_text(case, ' on ')}"
+        request_text = f"{request(operation, 40)}{case.key_text(' on ')}"
         response = format_response(operation, 60, has_result=operation == case.culprit and bool(case.expected))
         result = format_value(operation.output) if isinstance(operation.output, bool) else response
-        return f"process {operation.process}'s {request_text} returned {result}{_time_text(case, operation)}"
-    value_text = f"{_key_text(case, ' ', ' =')} {format_value(seen.value, 40)}"
+        return f"process {operation.process}'s {request_text} returned {result}{case.time_text(operation)}"
+    value_text = f"{case.key_text(' ', ' =')} {format_value(seen.value, 40)}"
     verb = "read" if operation.f in ("read", "get") else "observed"
     if operation.f == "cas" and stored_value(operation) is not None:
-        request_text = f"{request(operation, 40)}{_key_text(case, ' on ')}"
-        return f"process {operation.process}'s {request_text} succeeded{_time_text(case, operation)}"
+        request_text = f"{request(operation, 40)}{case.key_text(' on ')}"
+        return f"process {operation.process}'s {request_text} succeeded{case.time_text(operation)}"
     if operation.f == "append":
         verb = f"appended {format_value(operation.input, 40)} and got"
-    return f"process {operation.process} {verb}{value_text}{_time_text(case, operation)}"
+    return f"process {operation.process} {verb}{value_text}{case.time_text(operation)}"
 
 
 def _refusal(operation: Operation) -> str:
@@ -402,7 +402,7 @@ def _with_expected(case: AnomalyContext, reader: Operation) -> str:
 
 
 def _acknowledged(case: AnomalyContext, write: Operation) -> str:
-    return f"already acknowledged: {noun(write, 40)} by process {write.process}{_time_text(case, write)}"
+    return f"already acknowledged: {noun(write, 40)} by process {write.process}{case.time_text(write)}"
 
 
 def _only_one_writes(case: AnomalyContext, value: Value) -> str:
@@ -417,11 +417,3 @@ def _attributed(operation: Operation, reader: Operation) -> str:
         if operation.process == reader.process
         else f"the {description} by process {operation.process}"
     )
-
-
-def _key_text(case: AnomalyContext, before: str, after: str = "") -> str:
-    return "" if case.key is None else before + format_key(case.key) + after
-
-
-def _time_text(case: AnomalyContext, operation: Operation) -> str:
-    return case.clock.when(operation.completed)
