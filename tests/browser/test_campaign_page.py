@@ -208,6 +208,7 @@ def test_an_example_links_back_to_its_open_group(is_served: bool, page: Any, tmp
     )
     options = ["--faults", "none", "--operations", "40", "--seeds", "2", "--keep", "1", "-j", "1"]
     assert main.run(["campaign", str(file), *options, "--runs-dir", str(runs)]) == 1
+    page.add_init_script("delete URL.parse")  # Firefox 121 and Safari 16.4 lack it.
     with served(runs) as server:
         for go_back in (page.get_by_role("link", name="Back to the campaign").click, page.go_back):
             page.goto(f"{server.url}files/two/index.html" if is_served else (runs / "two" / "index.html").as_uri())

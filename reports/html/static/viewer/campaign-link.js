@@ -3,9 +3,9 @@
 import { element, findAll } from "./dom.js";
 
 const address = new URLSearchParams(location.search).get("campaign");
-const campaign = address && URL.parse(address, location.href);
+const campaign = Object.assign(document.createElement("a"), { href: address ?? "" }); // URL.parse needs Safari 18.
 // Only a plain path is accepted, so that the link cannot lead to another host or run a script.
-if (campaign && campaign.pathname + campaign.hash === address) {
+if (address && campaign.pathname + campaign.hash === address) {
   for (const header of findAll(document, ".report > header")) {
     header.prepend(element("a.screen.back", { href: campaign.href }, "Back to the campaign"));
   }
