@@ -174,7 +174,7 @@ def test_a_long_history_keeps_earlier_writes_that_may_still_take_effect(monkeypa
 def test_the_page_has_the_command_that_shrinks_the_run() -> None:
     assert "splitbrain shrink runs/7</code>" in render(record(), build(STEPS), [], run_id="7ef4")
     text = render(record(command="splitbrain run raft"), build(STEPS), [], run_id="7ef4")
-    assert 'splitbrain shrink <span class="run">7ef4</span></code>' in text
+    assert "splitbrain shrink 7ef4</code>" in text
 
 
 def test_bars_of_operations_have_labels() -> None:

@@ -59,7 +59,6 @@ export type TraceEvent = {
   errors?: string[];
   details?: Record<string, string>;
   approximate_time?: boolean;
-  is_inferred?: boolean;
   key?: { reason: string; rank: number };
   isMain: boolean;
   searchText?: string;
@@ -74,14 +73,12 @@ export type Trace = {
   nodes: TraceNode[];
   total: number;
   failure?: number;
-  stall_start?: number;
   keys?: string[];
   windows?: TraceWindow[];
   functions?: SourceFunction[];
   can_stop?: boolean;
   ownership?: { key: string; group: string; start: number; end: number }[];
   final_states?: FinalState[];
-  conclusions?: { point_of_no_return?: number };
 };
 
 export type Operation = {
