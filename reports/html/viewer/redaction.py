@@ -36,7 +36,7 @@ SHARED_FIELDS: Final[dict[type, str]] = {
     Origin: "finder error function line",
     Finding: "monitor node time is_assertion is_check is_ignored",
     Liveness: "promised met since",
-    Effect: "unit family started stopped targets count detail packets moot",
+    Effect: "unit family started stopped targets count detail packets moot kind",
     Operation: "index process f key input output outcome call return_ invoked completed node",
     ServerRecord: "names groups asked roles roles_are_polled unconfirmed",
     Trace: "format nodes total origin failure stall_start keys ownership",
@@ -72,6 +72,16 @@ def without_solution(run: CheckedRun) -> CheckedRun:
     servers = run.servers and _shared(run.servers, logs=())
     trace = run.trace and _trace(run.trace, (*EVENTS_WITH_SHARED_TEXT, "violation", "crash"), run.trace.conclusions)
     return CheckedRun(replace(run.record, crashes=crashes), run.history, run.verdicts, servers, trace)
+
+
+def without_host_errors(trace: Trace) -> Trace:
+    """Replace the error of a lost server by its name. Even the trace of a redacted history quotes that error."""
+
+    def shared(event: Event) -> Event:
+        is_loss = event.kind == "fault" and event.fault is None and event.text.startswith("lost ")
+        return replace(event, text=f"lost {', '.join(event.targets)}") if is_loss else event
+
+    return replace(trace, events=tuple(map(shared, trace.events)))
 
 
 def _shared[S: Struct](original: S, **redacted_fields: Any) -> S:
@@ -145,7 +155,8 @@ def _conclusions(trace: Trace, effects: Sequence[Effect]) -> Conclusions:
     """Rebuild the fields that have only fault types and times. The stored text of a field can quote anything."""
     found, fields = trace.conclusions, []
     if found.required_faults or found.needs_no_fault:
-        starts = {event.fault: event.time for event in reversed(trace.events) if event.kind == "fault"}
+        # A power failure starts with its last event. The first one is its disk stall.
+        starts = {event.fault: event.time for event in trace.events if event.kind == "fault"}
         required = (each for each in effects if each.unit in found.required_faults)
         retimed = (replace(_shared(each), started=starts.get(each.unit, each.started)) for each in required)
         fields.append(faults_field(retimed, trace.origin))

@@ -30,6 +30,7 @@ from .data import RunData, run_data, window_of
 from .fault_rows import FaultRow, fault_rows
 from .packing import packed
 lazy from ...counterexample.explain import Explanation, explanations
+lazy from .redaction import without_host_errors
 
 MAX_COUNTEREXAMPLES: Final = 50
 """The maximum number of counterexamples shown per checker."""
@@ -51,7 +52,8 @@ class RunView:
 
     @cached_property
     def trace(self) -> Trace:
-        return self.run.trace or trace_of_history(self.run)
+        trace = self.run.trace or trace_of_history(self.run)
+        return without_host_errors(trace) if self.is_redacted else trace
 
     @cached_property
     def data(self) -> RunData:

@@ -8,7 +8,7 @@ import pytest
 from kv_project import splitbrain
 from msgspec import structs
 from report_data import all_text, runs_in
-from samples.handmade import MS, record
+from samples.handmade import MS, build, record
 from samples.traced_run import page_of, traced_run
 from traced import needs_tracer
 
@@ -16,7 +16,10 @@ from splitbrain import run
 from splitbrain.bench.cli import main
 from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.bench.storage.stored_run import read_run
+from splitbrain.histories.event import NemesisEvent
+from splitbrain.nemesis.fault import Effect
 from splitbrain.reports.events.schema import Conclusions, Event, Field, Message
+from splitbrain.reports.html.run_page import render
 from splitbrain.reports.html.viewer.redaction import redacted, without_solution
 from splitbrain.reports.model.origin import Origin
 from splitbrain.reports.model.record import Crash, Finding, Liveness
@@ -159,3 +162,29 @@ def test_the_required_kinds_of_a_partly_shrunk_run_are_kept():
     text = all_text(page_of(redacted(failed)))
     assert "network (by kind)" in text
     assert MARKER not in text
+
+
+def test_a_required_power_failure_starts_after_its_disk_stall():
+    stall = Event(id=0, time=30 * MS, kind="fault", fault=1, text="disk stall s1")
+    events = stall, structs.replace(stall, id=1, time=45 * MS, text="power s1")
+    traced = replace(traced_run(events=events), record=record())
+    trace = structs.replace(traced.trace, conclusions=Conclusions(required_faults=(1,)))
+    (field,) = redacted(replace(traced, trace=trace)).trace.conclusions.fields
+    assert field.value.endswith(" at 45.0 ms")
+
+
+def test_the_error_of_a_lost_server_is_not_kept():
+    lost = NemesisEvent(what="lost", time=5 * MS, targets=("s1",), detail=f"ssh: {MARKER}")
+    history = build([(0, "write", 1, None, "ok", 0, 10)], nemesis=[lost])
+    assert MARKER in all_text(render(record(), history, []))
+    shared = all_text(render(record(), history, [], redact=redacted))
+    assert MARKER not in shared
+    assert "lost s1" in shared
+
+
+def test_a_required_administrative_operation_keeps_its_name():
+    effect = Effect(unit=1, family="admin", kind="compact", started=30 * MS)
+    traced = replace(traced_run(events=()), record=record(effects=(effect,)))
+    trace = structs.replace(traced.trace, conclusions=Conclusions(required_faults=(1,)))
+    (field,) = redacted(replace(traced, trace=trace)).trace.conclusions.fields
+    assert field.value == "admin.compact at 30.0 ms"
