@@ -42,10 +42,17 @@ class Sighting(NamedTuple):
 
 
 class ValueMatches(NamedTuple):
-    """The transfers to servers and the file writes that contain a value, each with its match."""
+    """The transfers to servers and the file writes that contain a value, each with its match.
+
+    The `filtered` transfers were dropped as coincidences by filter 1, so they may carry the value all the same.
+    """
 
     sent: _Found
     stored: dict[FileCall, re.Match[bytes]]
+    filtered: frozenset[Transfer] = frozenset()
+
+    def may_have_reached(self, server: str, time: int) -> bool:
+        return any(transfer.dst == server and transfer.arrived <= time for transfer in self.filtered)
 
 
 @dataclass(frozen=True)
@@ -68,7 +75,9 @@ class ValueTracker:
         patterns = list(_patterns(value)) or _after_key(write.key, value)
         sent = _search(patterns, self._messages, since, self.until)
         stored = _search(patterns, [(call.time, call.data, call) for call in self._writes], since, self.until)
-        return ValueMatches(self._plausible_matches(sent, client, since), stored)
+        later = [message for message in self._messages if message[0] >= since]
+        filtered = _search(patterns, later, since, self.until).keys() - sent.keys() - {*self.traffic.undelivered}
+        return ValueMatches(self._plausible_matches(sent, client, since), stored, frozenset(filtered))
 
     def transfers_with(self, write: Operation, client: str) -> set[Transfer]:
         """Return every transfer that has the bytes of the value, without filtering coincidences."""
@@ -76,7 +85,7 @@ class ValueTracker:
 
     def follow(self, write: Operation, client: str) -> tuple[ValueFlow, list[Sighting]] | None:
         """Describe the value's path, with a line per server. Return None unless a server forwarded or stored it."""
-        sent, stored = self.find_matches(write, client)
+        sent, stored, _ = matches = self.find_matches(write, client)
         is_forwarded = any(transfer.src != client for transfer in sent)
         if not is_forwarded and not stored:
             return None
@@ -88,7 +97,9 @@ class ValueTracker:
             arrival = self._first_arrival(incoming)
 
             clauses = []
-            if incoming or is_forwarded:
+            if not incoming and matches.may_have_reached(server, self.until):
+                clauses.append("its messages have these bytes, but also had them before the write")
+            elif incoming or is_forwarded:
                 clauses.append(self._on_wire(arrival, incoming))
             if stored:
                 clauses.append(self._in_files(server_writes))

@@ -64,7 +64,8 @@ class ValueLocations:
 
     def has_not_reached(self, server: str, time: int) -> bool:
         """Return whether the value was seen in peer traffic, but had not reached this server by `time`."""
-        return bool(self.copies) and server in self.servers and server not in (self.server, *self._reached(time))
+        has_reached = server in (self.server, *self._reached(time)) or self.matches.may_have_reached(server, time)
+        return bool(self.copies) and server in self.servers and not has_reached
 
     def files(self, server: str, time: int) -> dict[str, FileCall]:
         """Map each file to which the server had written the value by `time`, under its name then, to that write."""
@@ -156,6 +157,8 @@ class ValueLocations:
             for transfer in self._between_servers
             if transfer.src == self.server and transfer.sent >= self._received
         ]
+        if not self.matches.filtered.isdisjoint(forwarded):
+            return False
         is_in_flight = any(
             transfer.src == self.server and transfer.sent <= self.acknowledged for transfer in self.matches.sent
         )

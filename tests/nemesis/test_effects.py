@@ -55,7 +55,9 @@ def test_details_of_faults_of_messages() -> None:
     delay = Fault(unit=0, family="messages.delay", at=0, lasts=1, rate=0.25, delay=20_000_000)
     assert describe_targets(Unit(fault=delay, grudge=HALVES)) == "25.0% by up to 20 ms on all links"
     loss = Fault(unit=0, family="messages.loss", at=0, lasts=1, rate=0.025, on="s1")
-    assert describe_targets(Unit(fault=loss, grudge=HALVES)) == "2.5% on 4 links"
+    assert describe_targets(Unit(fault=loss, grudge=HALVES, chosen=("s1",))) == "2.5% on the links of s1"
+    one_way = Fault(unit=0, family="messages.loss", at=0, lasts=1, rate=0.025, on="s1 > s2")
+    assert describe_targets(Unit(fault=one_way, grudge=(("s1", "s2"),))) == "2.5% on s1 → s2"
     assert describe_targets(Unit(fault=loss)) == "no target"
 
 

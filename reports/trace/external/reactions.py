@@ -47,7 +47,10 @@ def reactions(observed: ExternalTimeline, faults: Collection[InjectedFault], unt
     for line in {(line.server, pattern_of(line)): line for line in errors}.values():
         yield refs.log(line), KeyEventReason("logged during the disk errors", IMPORTANT)
 
-    changes = [_Change(server, time) for fault in faults if (time := _time_of(fault)) for server in fault.targets]
+    kills = (fault for fault in faults if fault.family in KILLS)  # A kill ends with the restart.
+    changes = [_Change(server, kill.stop) for kill in kills if kill.stop is not None for server in kill.targets]
+    operations = (fault for fault in faults if fault.family in OPERATIONS)  # Its target may pass it on to any server.
+    changes += (_Change(server, operation.start) for operation in operations for server in observed.servers.names)
     roles = observed.previous_roles.items()
     changes += (_Change(span.server, span.start) for span, previous in roles if previous not in ("", span.role))
 
@@ -58,13 +61,6 @@ def reactions(observed: ExternalTimeline, faults: Collection[InjectedFault], unt
     calls = (call for call in observed.traffic.file_calls if call.call in DESTRUCTIVE_CALLS and call.time <= until)
     for call in _rare({call: (call.call, without_numbers(call.path)) for call in calls}, changes)[:MAX_CALLS]:
         yield refs.file_call(call), KeyEventReason("rare file call after a change of the server", IMPORTANT)
-
-
-def _time_of(fault: InjectedFault) -> int | None:
-    """Return when the fault changed its servers, if it did. A kill ends with the restart."""
-    if fault.family in OPERATIONS:
-        return fault.start
-    return fault.stop if fault.family in KILLS else None
 
 
 def _rare[E: (LogLine, FileCall)](patterns: Mapping[E, Hashable], changes: Collection[_Change]) -> list[E]:

@@ -203,11 +203,13 @@ class WrittenValues:
         if len(writes) != 1:
             return
         [write] = writes
-        transfers = self.tracker.find_matches(write, write.node or "").sent
+        matches = self.tracker.find_matches(write, write.node or "")
+        transfers = matches.sent
         if not any(transfer.src in observed.servers.names for transfer in transfers):
             return  # The servers may encode the value in another way.
         delivered = transfers.keys() - observed.traffic.undelivered
         reached = {transfer.dst for transfer in delivered if transfer.arrived <= read.responded}
+        reached |= {server for server in observed.servers.names if matches.may_have_reached(server, read.responded)}
         reached |= {observed.server_of(write), read.server}
         if unreached := [server for server in observed.servers.names if server not in reached]:
             label = f"Value {format_value(value, 40)} at the earlier read"

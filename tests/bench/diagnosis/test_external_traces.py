@@ -334,6 +334,23 @@ def test_a_truncation_and_a_rare_line_after_a_role_change_are_shown() -> None:
     assert shown == ["log following n2", "truncate wal to 64 bytes"]
 
 
+def test_a_value_that_was_also_an_earlier_index_is_not_called_unreplicated() -> None:
+    run = run_with_missed_write("n1", "n2")
+    run.send("n1", "n2", 50, b"REPL x 246 7")
+    run.send("n1", "n2", 110, b"REPL x 250 246")
+    run.send("n1", "n2", 6000, b'{"x":"246"}')
+    run.send("n1", "n2", 300, b'{"x":"246"}', takes=6000)
+    run.rows()
+    assert not [text for text in run.fields.values() if "no other server" in text or "not found" in text]
+
+
+def test_another_server_reacts_to_an_administrative_operation() -> None:
+    run = run_with_missed_write("n1", "n2")
+    run.fault("admin", "n1", 1000, 1010)
+    run.servers = replace(run.servers, logs=(LogLine("n2", 1002 * MS, "skipping catch-up"),))
+    assert run.rows("log") == ["log skipping catch-up"]
+
+
 def test_a_log_line_names_the_server_at_an_address() -> None:
     run = RunBuilder("n1", "n2")
     text = "MOVED 10.0.0.2:7000 or localhost:7002, not 10.0.0.21 or localhost:70"

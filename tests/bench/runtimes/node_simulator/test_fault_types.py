@@ -195,7 +195,7 @@ def test_administrative_operations_are_not_part_of_the_history() -> None:
     cluster.inject(0, "admin", lasts=100 * MS)
     assert [type(report) for report in cluster.run(50)] == [Injected]
     effect = cluster.sim.effects[0]
-    assert (effect.count, effect.detail) == (1, "promote s1 say done: ok")
+    assert (effect.count, effect.detail) == (1, "promote s1 say done: ok ('done')")
 
 
 def test_an_unanswered_admin_operation_is_abandoned_when_its_fault_ends() -> None:
