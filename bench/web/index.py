@@ -36,6 +36,7 @@ from ..campaign.execution.store import decode_row
 from ..campaign.grouping.signature import FailureSignature, is_known
 from ..campaign.grouping.tally import system_display_name
 from ..campaign.output.stored_groups import saved_example, tracked_group_row
+from ..campaign.output.terminal import kind_list
 from ..campaign.tracking.failure_db import FailureDatabase, Summary, TrackedFailure, headline, in_order, read_failure_db
 from ..exit_codes import INVALID, VALID, exit_code_for
 from ..storage.campaign_directories import Labels, is_finished, read_labels
@@ -73,6 +74,7 @@ class Entry:
     command: str = ""
     path: str = ""
     report: str = ""
+    required_kinds: tuple[str, ...] | None = None
 
     @property
     def when(self) -> str:
@@ -178,6 +180,7 @@ class Campaign:
         """Combine the results so far with the saved runs, listing each run once."""
         # Earlier releases stored campaign results without options. Match a saved run to those by ignoring its options.
         by_optionless_kind = {kind._replace(options=""): kind for kind in self.counts}
+        required_kinds = {(entry.kind, entry.seed): entry.required_kinds for entry in self.entries}
         entries = []
         for entry in saved:
             kind = entry.kind
@@ -185,7 +188,7 @@ class Campaign:
                 kind = kind._replace(options=self.variants.get((kind.system, kind.options), kind.options))
             if kind not in self.counts:
                 kind = by_optionless_kind.get(kind._replace(options=""), kind)
-            entries.append(replace(entry, kind=kind))
+            entries.append(replace(entry, kind=kind, required_kinds=required_kinds.get((kind, entry.seed))))
 
         saved_runs = {(entry.kind, entry.seed, entry.operations) for entry in entries}
         for entry in self.entries:
@@ -216,9 +219,8 @@ class Campaign:
         if self.counts[kind] <= MAX_LISTED:
             mode = from_stored_mode(row.world)
             ended = (row.started or self.created) + row.seconds
-            self.entries.append(
-                Entry(kind, row.name, row.seed, row.sentence, row.counted_operations, ended, mode, row.command)
-            )
+            entry = Entry(kind, row.name, row.seed, row.sentence, row.counted_operations, ended, mode, row.command)
+            self.entries.append(replace(entry, required_kinds=row.group_kinds))
 
     def _is_known(self, row: ResultRow) -> bool:
         systems = (row.system, self.labels.names.get(row.system, row.system))
@@ -352,7 +354,7 @@ class RunIndex:
             options=group.kind.options,
             failures=group.count,
             runs=section.runs_like(group.kind) if section.name else None,  # Multi-seed runs save only failures.
-            required_faults=example.required_faults,
+            required_faults=example.required_faults or kind_list(first.required_kinds),
             report=self._report_url(run),
             commands=[(example.command_label, first.command)] if first.command else [],
             examples=[(first.seed, self._report_url(run))],

@@ -12,7 +12,7 @@ from ...storage.file_names import SHRUNK_DIR
 from ...storage.run_directory import read_results
 from ..grouping.explanation import required_faults
 from ..tracking.failure_db import FailureDatabase, StatusEntry, TrackedFailure, tone_of
-from .terminal import fault_list
+from .terminal import fault_list, kind_list
 
 
 class SavedExample(NamedTuple):
@@ -46,7 +46,7 @@ def tracked_group_row(
         options=tracked.options,
         failures=points[-1].failures,
         runs=points[-1].runs,
-        required_faults=example.required_faults,
+        required_faults=example.required_faults or kind_list(tracked.examples[0].kinds),
         report=url,
         trend=points,
         details=[("Last seen", tracked.last_seen)],

@@ -297,9 +297,14 @@ def rerun_sentence(group: FailureGroup) -> str:
 
 def required_faults_text(group: FailureGroup) -> str:
     """The faults that the shrunk run needs, such as `2 × kill, partition`, or else their kinds; "" if unknown."""
-    if group.explanation.required_effects is None and group.required_kinds is not None:
-        return f"{', '.join(group.required_kinds)} (by kind)" if group.required_kinds else "none"
-    return fault_list(group.explanation.required_effects)
+    return fault_list(group.explanation.required_effects) or kind_list(group.required_kinds)
+
+
+def kind_list(kinds: Sequence[str] | None) -> str:
+    """Such as `kill, network (by kind)`; "" if the required kinds are unknown."""
+    if kinds is None:
+        return ""
+    return f"{', '.join(kinds)} (by kind)" if kinds else "none"
 
 
 def _advice_lines(group: FailureGroup, indent: str) -> Iterator[Line]:
