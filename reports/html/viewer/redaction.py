@@ -74,11 +74,12 @@ def without_solution(run: CheckedRun) -> CheckedRun:
     return CheckedRun(replace(run.record, crashes=crashes), run.history, run.verdicts, servers, trace)
 
 
-def without_host_errors(trace: Trace) -> Trace:
+def without_host_errors(trace: Trace, nemesis: Sequence[NemesisEvent]) -> Trace:
     """Replace the error of a lost server by its name. Even the trace of a redacted history quotes that error."""
+    losses = {(event.time, event.targets) for event in nemesis if event.what == "lost"}
 
     def shared(event: Event) -> Event:
-        is_loss = event.kind == "fault" and event.fault is None and event.text.startswith("lost ")
+        is_loss = event.kind == "fault" and event.fault is None and (event.time, event.targets) in losses
         return replace(event, text=f"lost {', '.join(event.targets)}") if is_loss else event
 
     return replace(trace, events=tuple(map(shared, trace.events)))

@@ -53,7 +53,7 @@ class RunView:
     @cached_property
     def trace(self) -> Trace:
         trace = self.run.trace or trace_of_history(self.run)
-        return without_host_errors(trace) if self.is_redacted else trace
+        return without_host_errors(trace, self.run.history.nemesis) if self.is_redacted else trace
 
     @cached_property
     def data(self) -> RunData:
