@@ -68,8 +68,9 @@ def created(monkeypatch: pytest.MonkeyPatch) -> set[int]:
     ],
 )
 def test_no_output_needs_an_object_per_operation(
-    kind: str, result: object, position: float, cli: Command, created: set[int], tmp_path: Path
+    kind: str, result: object, position: float, cli: Command, created: set[int], tmp_path: Path, monkeypatch
 ) -> None:
+    monkeypatch.setattr("splitbrain.reports.html.viewer.data.MAX_OPERATIONS", 1_000)  # The history exceeds the page.
     path = invalid_file(tmp_path, kind, result, position)
     assert "k0" in splitbrain.check(path).explain()
     assert cli("check", path).exit_code == 1

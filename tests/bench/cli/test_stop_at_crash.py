@@ -33,7 +33,7 @@ def crash(cli, in_tmp_path, monkeypatch):
         options = f"--servers 1 --clients 2 --operations 20 --faults none --seed 1 --no-shrink --mode {mode}"
         printed = cli(f"run {options} --network loopback", system, expect=INVALID).stdout
         offer = re.search(r"splitbrain (replay \S+ --stop-at crash)", printed)
-        assert ("--stop-at crash" in Path("runs/latest/report.html").read_text()) == bool(offer)
+        assert ("replay --stop-at crash" in Path("runs/latest/report.html").read_text()) == bool(offer)
         return offer and offer[1]
 
     return record
