@@ -70,7 +70,9 @@ def created(monkeypatch: pytest.MonkeyPatch) -> set[int]:
 def test_no_output_needs_an_object_per_operation(
     kind: str, result: object, position: float, cli: Command, created: set[int], tmp_path: Path, monkeypatch
 ) -> None:
-    monkeypatch.setattr("splitbrain.reports.html.viewer.data.MAX_OPERATIONS", 1_000)  # The history exceeds the page.
+    # A page has an object for each operation that it lists, so make it much smaller than the history.
+    monkeypatch.setattr("splitbrain.reports.html.viewer.data.MAX_OPERATIONS", 1_000)
+    monkeypatch.setattr("splitbrain.reports.html.viewer.data.NEIGHBOURS", 0)
     path = invalid_file(tmp_path, kind, result, position)
     assert "k0" in splitbrain.check(path).explain()
     assert cli("check", path).exit_code == 1
