@@ -103,7 +103,9 @@ def test_a_counterexample_has_its_raw_responses_and_no_guess(register_system: Na
     system = declared("constants", "drops-writes", 1, ok="PUT_SUCCESS", missing="KEY_NOT_FOUND")
     result: RunResult = run(register_system(system), seed=1, clients=1, **FAULT_FREE)
     assert result.grade == "invalid"
-    assert {each.text.split()[0] for each in result.record.responses} == {"PUT_SUCCESS", "KEY_NOT_FOUND"}
+    meanings = {(each.text.split()[0], each.meaning) for each in result.record.responses}
+    # A write of unknown outcome is a row of the counterexample too, because its value would be allowed.
+    assert meanings == {("PUT_SUCCESS", "ok"), ("PARTIAL_SUCCESS", "unknown"), ("KEY_NOT_FOUND", "missing")}
     assert "'KEY_NOT_FOUND'" in result.explain()
 
 

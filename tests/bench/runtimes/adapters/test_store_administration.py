@@ -63,7 +63,7 @@ def test_a_walk_writes_during_an_operation_and_does_not_restart_a_stuck_one():
     result = run_store("coordinated", flaw="never-settles", clients=9, plan=plan, time="30s")
     [move] = result.record.effects
     assert result.record.liveness.reason == "admin move"
-    assert any(op.f == "write" and op.key == move.detail.split()[-2].rstrip(":") for op in result.history)
+    assert any(op.f == "write" and f"key {op.key}:" in move.detail for op in result.history)
 
 
 def test_a_failed_assertion_is_a_violation():
