@@ -38,10 +38,12 @@ def suspected_period(trace: Trace) -> tuple[int, int]:
 
 
 def with_tested_faults(trace: Trace, effects: Sequence[Effect], counterfactuals: Counterfactuals) -> Trace:
-    """Rerun without each of the last faults among the important key events, and add the results to the trace."""
-    fault_ids = {event.fault for event in _important_events(trace)}
+    """Rerun without each of the likeliest faults among the important key events, and add the results to the trace."""
+    important = _important_events(trace)
+    fault_ids = {event.fault for event in important}
     suspects = sorted(
-        (effect for effect in effects if effect.unit in fault_ids), key=lambda effect: effect.started or 0
+        (effect for effect in effects if effect.unit in fault_ids),
+        key=lambda effect: (any(_may_have_lost(effect, event) for event in important), effect.started or 0),
     )
     # Whether each fault is required. None means that this exact run needs it, but the failure also depends on timing.
     results: list[tuple[Effect, bool | None]] = []
@@ -80,6 +82,12 @@ def with_point_of_no_return(trace: Trace, counterfactuals: Counterfactuals) -> T
     trace = with_key_reasons(trace, {event_at[time].id: KeyEventReason("point of no return", ESSENTIAL)})
     trace = with_field(trace, no_return_field(event_at[time], trace.origin))
     return replace(trace, conclusions=replace(trace.conclusions, point_of_no_return=event_at[time].id))
+
+
+def _may_have_lost(fault: Effect, event: Event) -> bool:
+    """Return whether the event is a dropped or held message to one of the fault's targets, during that fault."""
+    is_during = (fault.started or 0) <= event.time and (fault.stopped is None or event.time <= fault.stopped)
+    return event.kind in ("drop", "hold") and event.node in fault.targets and is_during
 
 
 def _important_events(trace: Trace) -> list[Event]:

@@ -12,7 +12,7 @@ from ..formatting.fault_spans import active
 from ..formatting.operation_values import written
 from .key_reasons import events_of_fault
 from .selection import RECENT_COUNT, Selection, last_of_each, message_type
-from .shown_faults import shown_faults
+from .shown_faults import SHOWN_FAULT, shown_faults
 
 
 def select_carriers(selection: Selection, operation: Operation) -> None:
@@ -100,7 +100,7 @@ def select_faults(selection: Selection, involved: Collection[str]) -> None:
     of_faults = [event for event in selection.events if event.fault is not None or event.kind in ("fault", "heal")]
     faults = active(selection.focus.faults, 0, selection.events[-1].time)
     for fault, rank in shown_faults(faults, selection.focus.effects, moments, involved).items():
-        selection.add(events_of_fault(of_faults, fault.unit), rank, "fault")
+        selection.add(events_of_fault(of_faults, fault.unit), rank, SHOWN_FAULT)
 
 
 def _fields(event: Event) -> dict[str, Json]:

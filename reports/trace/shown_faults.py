@@ -11,6 +11,8 @@ from ..formatting.fault_spans import Span
 
 MAX_FAULTS: Final = 10
 """Up to this many faults are all shown."""
+SHOWN_FAULT: Final = "fault"
+"""The reason of a key event that only this rule has selected."""
 NEAREST_FAULTS: Final = 3
 """This many of the nearest faults are shown, however many kinds there are."""
 

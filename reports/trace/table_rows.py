@@ -21,6 +21,7 @@ from ..events.schema import CONTEXT, ESSENTIAL, IMPORTANT, RELEVANT, Event, Trac
 from ..model.trace_summary import MAX_MAIN_ROWS, TableRow
 from .index import Index
 from .liveness_events import repetitions
+from .shown_faults import SHOWN_FAULT
 
 MIN_ROWS: Final = 8
 """A shorter table is filled up with less important events."""
@@ -61,6 +62,10 @@ def main_events(trace: Trace, context: RowContext) -> list[Event]:
 def _cells(trace: Trace, context: RowContext) -> dict[int, Cells]:
     """Return the cells of each key event. During a stall, they also say how often the event was repeated."""
     cells = {event.id: cells_of(event, context) for event in trace.key_events}
+    for event in trace.key_events:
+        # Unless the failure requires the fault, what it erased is usually incidental. `explain` and the viewer show it.
+        if event.key and event.key.reason == SHOWN_FAULT:
+            cells[event.id] = replace(cells[event.id], effects=())
     for id, count in repetitions(Index(trace), context).items():
         cells[id] = replace(cells[id], note=f"{cells[id].note} {count}".strip())
     return cells

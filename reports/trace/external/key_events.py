@@ -28,7 +28,7 @@ from ...formatting.fault_spans import active
 from ...model.record import Crash, Finding
 from ...traffic.transfer import Transfer
 from ..focus import expected_writes
-from ..shown_faults import shown_faults
+from ..shown_faults import SHOWN_FAULT, shown_faults
 from . import refs
 from .faults import InjectedFault
 from .leader_changes import elections, failovers
@@ -257,7 +257,7 @@ def _faults(observed: ExternalTimeline, important: Sequence[Ref], until: int) ->
     faults = active(observed.faults, 0, until)
     moments, servers = [ref.time for ref in important], {_server_at(observed, ref) for ref in important}
     for fault, rank in shown_faults(faults, observed.run.record.effects, moments, servers).items():
-        yield fault.ref, KeyEventReason("fault", rank)
+        yield fault.ref, KeyEventReason(SHOWN_FAULT, rank)
     if observed.is_minimal:
         yield from ((fault.ref, KeyEventReason("required fault", IMPORTANT)) for fault in faults)
     localized = [fault for fault in faults if fault.is_localized]
