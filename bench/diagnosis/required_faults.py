@@ -20,6 +20,7 @@ from splitbrain.reports.formatting.text import pluralize
 from splitbrain.reports.trace.conclusions import with_field, with_required_faults
 from splitbrain.reports.trace.fault_fields import faults_field, no_return_field
 from splitbrain.reports.trace.key_reasons import with_key_reasons, with_ranked_faults
+from splitbrain.reports.trace.shown_faults import SHOWN_FAULT
 
 from .counterfactuals import Counterfactuals
 
@@ -53,7 +54,8 @@ def with_tested_faults(trace: Trace, effects: Sequence[Effect], counterfactuals:
             results.append((effect, is_required))
     if unnecessary := [effect for effect, is_required in results if is_required is False]:
         # Demote the events of these faults.
-        trace = with_ranked_faults(trace, [effect.unit for effect in unnecessary], KeyEventReason("fault", CONTEXT))
+        units = [effect.unit for effect in unnecessary]
+        trace = with_ranked_faults(trace, units, KeyEventReason(SHOWN_FAULT, CONTEXT))
     if required := [effect for effect, is_required in results if is_required is not False]:
         trace = with_required_faults(trace, required)
     if any(is_required is None for _, is_required in results):

@@ -29,9 +29,10 @@ def shown_faults[S: Span](
     if len(faults) > MAX_FAULTS:
         faults = [fault for fault in faults if not _is_idle(effect_of.get(fault.unit))]
     last_of_kind = {_kind(fault, effect_of.get(fault.unit), servers): fault for fault in faults}
-    shown = {fault: IMPORTANT if _changed(fault, servers) else RELEVANT for fault in last_of_kind.values()}
+    shown = dict.fromkeys(last_of_kind.values(), RELEVANT)
+    lasting = [fault for fault in shown if _lasting_targets(fault, servers)]
     nearest_first = sorted(faults, key=lambda fault: _remoteness(fault, moments))
-    shown |= dict.fromkeys(nearest_first[:NEAREST_FAULTS], IMPORTANT)
+    shown |= dict.fromkeys((*lasting, *nearest_first[:NEAREST_FAULTS]), IMPORTANT)
     others = [fault for fault in nearest_first if fault not in shown]
     return shown | dict.fromkeys(others[: max(0, MAX_FAULTS - len(shown))], RELEVANT)
 
@@ -43,10 +44,10 @@ def _is_idle(effect: Effect | None) -> bool:
 
 def _kind(fault: Span, effect: Effect | None, servers: Collection[str]) -> Hashable:
     variant = effect and (effect.kind, bool(effect.losses), effect.place is not None)
-    return fault.family, variant, _changed(fault, servers)
+    return fault.family, variant, _lasting_targets(fault, servers)
 
 
-def _changed(fault: Span, servers: Collection[str]) -> frozenset[str]:
+def _lasting_targets(fault: Span, servers: Collection[str]) -> frozenset[str]:
     """Return the servers on which the fault outlasts its end, as a restart or a lost sector does."""
     is_lasting = fault.family in (*KILLS, *CLOCKS, *FILE_ERRORS, *STORAGE)
     return frozenset(fault.targets).intersection(servers if is_lasting else ())

@@ -89,12 +89,13 @@ def _main_groups(best_first: Sequence[Group], trace: Trace, context: RowContext)
     chosen: list[Group] = []
     fillers: list[Group] = []  # Shown only to reach `MIN_ROWS`.
     essential_rows = sum(_rank(group, trace) == ESSENTIAL for group in others)
+    counted_fault_rows = min(len(faults), COUNTED_FAULT_ROWS)
     for group in others:
         rank = _rank(group, trace)
         limit = MAX_STALL_ROWS if context.is_stall and rank <= IMPORTANT else MAX_MAIN_ROWS
         if rank == IMPORTANT and not context.has_state:
             limit = max(limit, essential_rows + RESERVED_ROWS)
-        if rank > ESSENTIAL and (rank > RELEVANT or len(chosen) + min(len(faults), COUNTED_FAULT_ROWS) >= limit):
+        if rank > ESSENTIAL and (rank > RELEVANT or len(chosen) + counted_fault_rows >= limit):
             break
         is_main = rank <= IMPORTANT or context.is_stall or _is_notable(group[0], context)
         (chosen if is_main else fillers).append(group)
