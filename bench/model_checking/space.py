@@ -1,4 +1,4 @@
-"""Encodes a system's states and events as integers, so that breadth_first.py can search without touching node objects.
+"""Encodes a system's states and events as integers, so that the search runs without touching node objects.
 
 Many global states share the same state of one node. `transitions(state, RECEIVE, message, clock)`, for example,
 therefore runs the handler only at the first call, and caches its effects: the node's next state and the messages sent.
@@ -11,7 +11,7 @@ A global state is a row, with the same layout as in _native/search.hpp:
     row[:NODES]                       counters, such as the remaining kills
     row[NODES : NODES + nodes]        the state id of each node (node_states.py)
     row[NODES + nodes : network]      the state id of each automaton (properties.py)
-    row[network:]                     the ids of the messages in flight, sorted by `rank`
+    row[network:]                     the ids of the messages in flight, sorted by `_rank`
 """
 
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
@@ -33,9 +33,9 @@ Row = tuple[int, ...]
 Milestone = Callable[[Mapping[str, Node], int], bool]
 """A staged goal. It takes the nodes by name and the number of successful operations."""
 
-# The counters. The first five are the events that the bounds still allow. CLOCK counts waits, CLIENTS the clients that
-# have invoked an operation, and STALLED is 1 + the node that must restart next, or 0.
-OPERATIONS, TIMERS, KILLS, DUPLICATES, WAITS, CLOCK, INVOKED, SUCCEEDED, CLIENTS, STALLED, NODES = range(11)
+# Row indices, from `Counter` in _native/search.hpp: the first counter that is no bound, the number of successful
+# operations, and the first node.
+CLOCK, SUCCEEDED, NODES = 5, 7, 10
 
 # The kinds of events. PROMPT is a timer without a delay.
 RECEIVE, FIRE, PROMPT, RESTART, INVOKE = range(5)
@@ -105,12 +105,8 @@ class Space:
             inputs = self._monitor_inputs("start", "start", state)
             for index, input_id in zip(inputs[::2], inputs[1::2], strict=True):
                 automata[index] = self.step_automaton(index, automata[index], input_id)
-        messages = sorted(map(self.message_id, self._states.first_sent), key=self.rank)
+        messages = sorted(map(self.message_id, self._states.first_sent), key=self._rank)
         return (*[0] * NODES, *self._states.first, *automata, *messages)
-
-    def rank(self, message: int) -> int:
-        """The key by which the network is sorted. Messages on a link that keeps their order have the same rank."""
-        return message % self.nodes**2 if self.fifo else message
 
     def message_id(self, envelope: Envelope) -> int:
         """The number of a message. Equal messages on a link have the same number."""
@@ -137,6 +133,10 @@ class Space:
         assert self.milestone is not None
         nodes_by_name = dict(zip(self.problem.names, map(self._states.node, nodes), strict=True))
         return bool(self.milestone(nodes_by_name, succeeded))
+
+    def _rank(self, message: int) -> int:
+        """The key by which the network is sorted. Messages on a link that keeps their order have the same rank."""
+        return message % self.nodes**2 if self.fifo else message
 
     def _step_automaton(self, automaton: int, state: int, input_id: int) -> int:
         return self._automata[automaton].step(state, self._inputs[input_id])

@@ -1,4 +1,4 @@
-"""Measures `splitbrain explore`: the speed of the native and Python searches, and the planted bugs found.
+"""Measures `splitbrain explore`: the speed of its search, and the planted bugs found.
 
 python benchmarks/detection/model_checking.py speed
 python benchmarks/detection/model_checking.py bugs [--seconds 60] [--fail-on linearizable] [SYSTEM[:BUG]...]
@@ -25,17 +25,13 @@ def main() -> None:
 
 @main.command()
 def speed() -> None:
-    """Exhaust primary_backup with both searches."""
+    """Exhaust primary_backup."""
     problem = Problem(Test(system="primary_backup", seed=0, clients=1, keys=1))
-    rates = []
-    for native in (True, False):
-        before = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
-        explored = explore(problem, Strategy(Bounds(operations=1, timers=2), walks=0, seconds=600, native=native))
-        grown = 1024 * (resource.getrusage(resource.RUSAGE_SELF).ru_maxrss - before)
-        states = explored.searches[0][1].states
-        rates.append(states / explored.seconds)
-        click.echo(f"{native=}: {states:,} states, {rates[-1]:,.0f} a CPU second, {grown / states:.0f} bytes each")
-    click.echo(f"ratio {rates[0] / rates[1]:.1f}")
+    before = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
+    explored = explore(problem, Strategy(Bounds(operations=1, timers=2), walks=0, seconds=600))
+    grown = 1024 * (resource.getrusage(resource.RUSAGE_SELF).ru_maxrss - before)
+    states = explored.searches[0][1].states
+    click.echo(f"{states:,} states, {states / explored.seconds:,.0f} a CPU second, {grown / states:.0f} bytes each")
 
 
 @main.command()

@@ -1,1 +1,1 @@
-"""The C++ implementation of ../breadth_first.py."""
+"""The breadth-first search, in C++."""

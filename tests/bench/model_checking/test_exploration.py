@@ -1,26 +1,26 @@
-"""The search agrees with its twin, with plain enumeration and with the checker, and its traces fail as runs."""
+"""The search agrees with brute force and with the checker, and its traces fail as runs."""
 
 import re
 import runpy
-from collections.abc import Iterator
 from pathlib import Path
 from random import Random
 from typing import Any
 
 import pytest
 from msgspec.structs import replace
+from oracles.every_trace import every_trace
 
 from splitbrain import Completion, History, Invocation, Test, UsageError, Validity, cas_register, check, run
 from splitbrain.bench.cli import main
 from splitbrain.bench.definition.moves import Move, parse
 from splitbrain.bench.exit_codes import BAD_INPUT
-from splitbrain.bench.model_checking.breadth_first import NATIVE, search
+from splitbrain.bench.model_checking.breadth_first import FAILED, follow_path, search
 from splitbrain.bench.model_checking.configurations import Configurations
-from splitbrain.bench.model_checking.execution import Execution, Step
+from splitbrain.bench.model_checking.execution import Execution
 from splitbrain.bench.model_checking.exploration import ExplorationResult, Strategy, explore
 from splitbrain.bench.model_checking.fingerprints import fingerprint
 from splitbrain.bench.model_checking.problem import Bounds, Problem
-from splitbrain.bench.model_checking.space import Space
+from splitbrain.bench.model_checking.space import CLOCK, Space
 from splitbrain.bench.model_checking.traces import as_test
 from splitbrain.bench.runtimes.actions import Completed
 
@@ -33,27 +33,8 @@ def explore_breadth_first(given: Problem, bounds: Bounds, **more: Any) -> Explor
     return explore(given, Strategy(bounds, walks=0, seconds=600, **more))
 
 
-@pytest.mark.slow
-@pytest.mark.skipif(not NATIVE, reason="native code was not built")
-@pytest.mark.parametrize(
-    ("system", "bug", "servers", "bounds"),
-    [
-        ("ping_pong", None, 2, Bounds(2, 1, 1, 1)),
-        ("exactly_once", "two-writes", 1, Bounds(2, 1, 1)),
-        ("primary_backup", None, 1, Bounds(1, 1, 0, None, 1)),
-        ("primary_backup", None, 2, Bounds(1, 1, 1, None)),
-        ("paxos", None, 1, Bounds(1, 1, 1)),
-        ("explored_systems:lossy", None, 1, Bounds(2)),
-        ("explored_systems:ordered", None, 1, Bounds(3)),
-    ],
-)
-def test_both_searches_give_the_same_counts_and_traces(system: str, bug: str, servers: int, bounds: Bounds) -> None:
-    given = problem(system, bug, servers, clients=2)
-    native, twin = (
-        explore_breadth_first(given, bounds, native=each).searches[0][1]._replace(size=0) for each in (True, False)
-    )
-    assert native == twin
-    assert native.states > 20
+def counters_of(bounds: Bounds) -> tuple[int, ...]:
+    return bounds.operations, bounds.timers, bounds.kills, bounds.duplicates or 0, bounds.waits
 
 
 def reachable(given: Problem, *counters: int, lasting: bool = False, reduced: bool = False) -> tuple[set[Any], int]:
@@ -71,25 +52,54 @@ def reachable(given: Problem, *counters: int, lasting: bool = False, reduced: bo
 
 
 @pytest.mark.slow
-def test_search_reaches_the_same_node_states_as_enumeration() -> None:
-    given = Problem(Test(system="exactly_once", bug="small-table", seed=0, clients=1, keys=1), kinds=["append", "get"])
+@pytest.mark.parametrize(
+    ("system", "servers", "clients", "bounds"),
+    [
+        ("ping_pong", 1, 2, Bounds(2, 1, 1, 1)),
+        ("exactly_once", 1, 1, Bounds(2, 1)),
+        ("exactly_once", 1, 2, Bounds(2, 0, 1)),
+        ("exactly_once", 1, 1, Bounds(2, 0, 0, 1)),
+        ("primary_backup", 1, 1, Bounds(0, 2, 0, 0, 1)),
+        ("primary_backup", 1, 1, Bounds(1, 1, 1, None)),
+        ("primary_backup", 2, 1, Bounds(0, 1, 1)),
+        ("paxos", 1, 2, Bounds(1, 1, 1)),
+        ("explored_systems:ordered", 1, 2, Bounds(3)),
+        ("explored_systems:lossy", 1, 2, Bounds(2)),
+    ],
+)
+def test_search_reaches_the_same_node_states_as_brute_force(
+    system: str, servers: int, clients: int, bounds: Bounds
+) -> None:
+    given = problem(system, servers=servers, clients=clients)
+    expected = every_trace(given, bounds)
+    assert expected.shortest_failure is None
+    assert reachable(given, *counters_of(bounds), lasting=bounds.duplicates is None)[0] == expected.node_states
 
-    def enumerated(steps: list[Step]) -> Iterator[tuple[bytes, ...]]:
-        now = Execution(given).replay(enumerate(steps, 1), punctual=False)
-        if len(now.steps) < len(steps):
-            return
-        yield tuple(fingerprint(host.node) for host in now.hosts.values())
-        following = [
-            Step(Move(each.link.dst, "receives", type(each.message).__name__, each.link.src, each.step, each.nth))
-            for each in now.simulator.sent
-            if not each.delivered
-        ]
-        following += [Step(Move("c0", "invokes"), each) for each in given.choices(now.invoked) if now.invoked < 2]
-        following += [Step(Move("c0", "fires", "retry"))] * all(step.move.verb != "fires" for step in steps)
-        for step in following:
-            yield from enumerated([*steps, step])
 
-    assert set(enumerated([])) == reachable(given, 2, 1)[0]
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("system", "bug", "bounds"),
+    [
+        ("exactly_once", "two-writes", Bounds(2, 1, 1)),
+        ("exactly_once", "no-table", Bounds(2, 0, 0, 1)),
+        ("explored_systems:unordered", None, Bounds(2)),
+        ("explored_systems:late", None, Bounds(waits=1)),
+    ],
+)
+def test_search_finds_a_trace_as_short_as_brute_force(system: str, bug: str | None, bounds: Bounds) -> None:
+    given = problem(system, bug, servers=1, clients=2)
+    space = Space(given, 1)
+    first = (*counters_of(bounds), *space.initial_row()[CLOCK:])
+    searched = search(space, first, lambda *_: True)
+    _, steps = follow_path(space, first, searched.path)
+    assert searched.status == FAILED
+    assert len(steps) == every_trace(given, bounds).shortest_failure
+
+
+def test_a_path_that_leaves_the_state_space_is_refused() -> None:
+    space = Space(problem("ping_pong"), 1)
+    with pytest.raises(ValueError, match="leaves the state space"):
+        follow_path(space, space.initial_row(), [100])
 
 
 @pytest.mark.slow
@@ -114,12 +124,9 @@ def test_a_large_search_is_proved_with_any_number_of_duplicates() -> None:
 
 
 @pytest.mark.parametrize(("bounds", "verdict"), [(Bounds(2, 0), "exhausted"), (Bounds(2, 1), "found")])
-@pytest.mark.parametrize("native", [False, NATIVE])
-def test_a_violation_that_needs_more_duplicates_does_not_count(bounds: Bounds, verdict: str, native: bool) -> None:
+def test_a_violation_that_needs_more_duplicates_does_not_count(bounds: Bounds, verdict: str) -> None:
     given = problem("exactly_once", "no-table")
-    plain, widened = (
-        explore_breadth_first(given, bounds, widen_after_states=many, native=native) for many in (10**9, 1)
-    )
+    plain, widened = (explore_breadth_first(given, bounds, widen_after_states=many) for many in (10**9, 1))
     assert widened.verdict == verdict
     assert widened.searches == plain.searches
 
