@@ -20,8 +20,6 @@ class Monitors:
     `failed` wraps an exception that a monitor raises.
     """
 
-    __slots__ = ("_all", "_failed", "_reports", "_watches")
-
     def __init__(
         self,
         monitors: Sequence[Monitor],
@@ -55,9 +53,9 @@ class Monitors:
             except Exception as error:
                 raise self._failed(host, watch.observe, error) from error
             if new is not state:
-                self.update(watch, new, name)
+                self._update(watch, new, name)
 
-    def update(self, watch: _Watch, state: object, name: str) -> None:
+    def _update(self, watch: _Watch, state: object, name: str) -> None:
         """Store a monitor's new state. If it is `Broken`, report the violation and unsubscribe the monitor."""
         watch.state = state
         if isinstance(state, Broken):

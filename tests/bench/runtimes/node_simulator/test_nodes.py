@@ -4,9 +4,21 @@ from dataclasses import dataclass
 from threading import Lock
 from typing import Any, ClassVar
 
-from scripted import MS, Cluster, Do, Said, Scripted, fault, words
+import pytest
+import scripted
+from scripted import MS, Cluster, Do, Said, Scripted, fault, trigger, words
 
-from splitbrain.bench.runtimes.actions import Completed, Discard, Heal, Healed, Injected, InvariantBroken, Undo, Undone
+from splitbrain.bench.runtimes.actions import (
+    Arm,
+    Completed,
+    Discard,
+    Heal,
+    Healed,
+    Injected,
+    InvariantBroken,
+    Undo,
+    Undone,
+)
 from splitbrain.nemesis.fault import Unit
 from splitbrain.systems.node import Node
 from splitbrain.systems.system import Broken
@@ -204,3 +216,59 @@ def test_opaque_monitor_state_keeps_its_identity() -> None:
     cluster = Cluster(monitors=(Opaque(object()), Opaque(Lock())))
     cluster.tell("s1", "tell s2 hello")
     assert cluster.run(5) == []
+
+
+class ByName(Scripted):
+    """Gives the arguments of the context's methods by name."""
+
+    def on_timer_say(self, ctx: Any, word: str) -> None:
+        ctx.send(self.boss, msg=Said(word))
+        ctx.set_timer(name="again", delay=1)
+
+    def on_timer_again(self, ctx: Any) -> None:
+        ctx.send(dst=self.boss, msg=Said("again"))
+
+
+def test_arguments_may_be_given_by_name(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(scripted, "Scripted", ByName)
+    cluster = Cluster()
+    cluster.tell("s1", "timer first 5")
+    cluster.run(20)
+    assert sorted(word for word, _ in cluster.said()) == ["again", "first"]
+
+
+def test_a_timer_may_be_set_for_later_than_any_run() -> None:
+    cluster = Cluster()
+    cluster.tell("s1", f"timer never {10**20}")
+    cluster.tell("s2", "timer soon 5")
+    cluster.run(20)
+    assert cluster.sim.advance(None) == []  # it ends
+    assert [word for word, _ in cluster.said()] == ["soon"]
+
+
+class TwoSteps(Scripted):
+    """Lets its first word go before it says the second, as a program does that waits for its disk."""
+
+    def on_timer_say(self, ctx: Any, word: str) -> None:
+        ctx.send(self.boss, Said(word))
+        if ctx.let_go():
+            ctx.send(self.boss, Said("then"))
+
+
+class Heard:
+    """A monitor that looks at a server after each timer."""
+
+    name, initial, events = "heard", 0, frozenset((str,))
+
+    def observe(self, state: Any, event: Any, node: Any, node_id: str) -> object:
+        return len(node.heard)
+
+
+@pytest.mark.parametrize("family", ["pause", "kill"])
+def test_a_node_stopped_in_a_timer_handler_sends_nothing_more(family: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(scripted, "Scripted", TwoSteps)
+    cluster = Cluster(monitors=(Heard(),))
+    cluster.tell("s1", "timer first 5")
+    cluster.sim.perform(Arm(fault(0, family, on="s1", at=trigger("after_send", "Said"))))
+    cluster.run(20)
+    assert [word for word, _ in cluster.said()] == ["first"]

@@ -1,1 +1,0 @@
-"""The C++ implementation of the hot paths in loop.py."""
