@@ -1,4 +1,4 @@
-// Bulk operations on columns. column_functions.py has the slower Python equivalents.
+// Bulk operations on columns. column_functions.py documents their results.
 #pragma once
 
 #include <algorithm>

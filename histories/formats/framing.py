@@ -3,7 +3,7 @@
     wrapper          {"test": "kv", "operations": [RECORD, RECORD]}
     footer           JSON Lines, and then lines such as `PASS`
 
-The Python parsers examine the surrounding text, so the warnings and errors are the same as without native code.
+The Python parsers examine the surrounding text, so the warnings and errors are the same as those of the general reader.
 """
 
 from collections.abc import Sequence

@@ -1,7 +1,7 @@
 """Seeded mutants of small history files of every kind, and the outcome of `splitbrain check` for each.
 
 `python tests/helpers/mutated_files.py FIRST END` prints a line for each mutant. Run it with and without
-SPLITBRAIN_KERNEL=python: the lines must be equal. With one number it prints that mutant.
+`--general`, which turns the native readers off: the lines must be equal. With one number it prints that mutant.
 """
 
 import gzip
@@ -10,12 +10,13 @@ import json
 import re
 import struct
 import sys
-from contextlib import chdir, redirect_stderr, redirect_stdout
+from contextlib import chdir, nullcontext, redirect_stderr, redirect_stdout
 from pathlib import Path
 from random import Random
 from tempfile import TemporaryDirectory
 
 import fuzz
+from general_reading import general_reader_only
 
 from splitbrain.bench.cli.main import run
 
@@ -195,10 +196,11 @@ def outcome(name, data):
 
 
 if __name__ == "__main__":
-    first, *end = map(int, sys.argv[1:])
+    first, *end = (int(argument) for argument in sys.argv[1:] if argument != "--general")
+    readers = general_reader_only if "--general" in sys.argv else nullcontext
     if not end:
         sys.stdout.buffer.write(mutant(first)[1])
-    with TemporaryDirectory() as folder, chdir(folder):
+    with TemporaryDirectory() as folder, chdir(folder), readers():
         for number in range(first, *end or [first]):
             name, data = mutant(number)
             sys.stdout.write(json.dumps([number, name, *outcome(name, data)]) + "\n")

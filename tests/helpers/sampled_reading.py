@@ -1,4 +1,4 @@
-"""Compares the sampled reader with the general reader. This needs native code."""
+"""Compares the sampled reader with the general reader."""
 
 from splitbrain import History, HistoryError
 from splitbrain.histories.field_mapping import NO_OPTIONS, Options

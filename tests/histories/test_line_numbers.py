@@ -4,13 +4,14 @@ import json
 import random
 import re
 from collections.abc import Iterator
+from contextlib import nullcontext
 from pathlib import Path
 
 import pytest
+from general_reading import general_reader_only
 
 from splitbrain import load
 from splitbrain.histories import general_reader
-from splitbrain.histories.formats.rows import plain
 from splitbrain.histories.line_numbers import line_of
 
 FIRST_VALUE = 7_000_000
@@ -111,14 +112,12 @@ def assert_lines_match_a_text_search(text: str, count: int, path: Path) -> None:
     assert recorded == {value: [lines[0], lines[-1]] for value, lines in found.items()}
 
 
-@pytest.mark.parametrize("reader", ["default", "python"])
+@pytest.mark.parametrize("reader", [nullcontext, general_reader_only], ids=["default", "general"])
 @pytest.mark.parametrize("layout", LAYOUTS)
 @pytest.mark.parametrize("notation", NOTATIONS)
-def test_short_files(notation, layout, reader, tmp_path, monkeypatch):
-    if reader == "python":
-        monkeypatch.setattr(plain, "NATIVE", False)
-        monkeypatch.setattr(general_reader, "NATIVE", False)
-    assert_lines_match_a_text_search(LAYOUTS[layout]([*notation(30)]), 30, tmp_path / "history")
+def test_short_files(notation, layout, reader, tmp_path):
+    with reader():
+        assert_lines_match_a_text_search(LAYOUTS[layout]([*notation(30)]), 30, tmp_path / "history")
 
 
 @pytest.mark.slow

@@ -7,6 +7,7 @@ from random import Random
 
 import pytest
 from fuzz import OURS, damaged
+from general_reading import general_reader_only
 from hypothesis import given
 from samples.drawn import histories
 
@@ -34,8 +35,6 @@ LONGER = (
 """
 )
 
-native = pytest.mark.skipif(not plain.NATIVE, reason="there is no native code here")
-
 
 def read(text: str | bytes, format: str = "splitbrain") -> str:
     """The history, or what is wrong, and the values with their types."""
@@ -46,11 +45,10 @@ def read(text: str | bytes, format: str = "splitbrain") -> str:
         return str(error)
 
 
-def read_with_both(text: str | bytes, monkeypatch: pytest.MonkeyPatch, format: str = "splitbrain") -> tuple[str, str]:
-    """What becomes of the file with and without native code."""
+def read_with_both(text: str | bytes, format: str = "splitbrain") -> tuple[str, str]:
+    """What becomes of the file with and without the native readers."""
     with_native = read(text, format)
-    with monkeypatch.context() as patch:
-        patch.setattr(plain, "NATIVE", False)
+    with general_reader_only():
         return with_native, read(text, format)
 
 
@@ -69,18 +67,15 @@ def test_columns_hold_the_operations(history: History) -> None:
 
 
 @pytest.mark.slow
-@native
 @given(histories())
 def test_recorder_output_is_read_natively(history: History) -> None:
     written = jsonl.write(history)
     assert is_plain(written)
-    with pytest.MonkeyPatch.context() as patch:
-        one, other = read_with_both(written, patch)
-        assert one == other
+    one, other = read_with_both(written)
+    assert one == other
 
 
 @pytest.mark.slow_except("12345678-1000")
-@native
 @pytest.mark.parametrize("stride", [1, 2, 10, 16, 1000, 1024, 65536])
 @pytest.mark.parametrize("first", [1, 10**6, 10**7, 12_345_678, 10**12, 10**18])
 def test_evenly_spaced_values_are_read_natively(first: int, stride: int) -> None:
@@ -93,16 +88,15 @@ def test_evenly_spaced_values_are_read_natively(first: int, stride: int) -> None
 
 
 @pytest.mark.slow
-def test_both_readers_agree_on_damaged_files(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_both_readers_agree_on_damaged_files() -> None:
     random = Random(1)
     samples = [OURS.encode(), PLAIN.encode(), LONGER.encode()]
     for _ in range(3000):
         data = damaged(random, samples)
-        one, other = read_with_both(data, monkeypatch)
+        one, other = read_with_both(data)
         assert one == other, data
 
 
-@native
 @pytest.mark.parametrize(
     ("old", "new"),
     [
@@ -122,15 +116,14 @@ def test_both_readers_agree_on_damaged_files(monkeypatch: pytest.MonkeyPatch) ->
         ('"type":"invoke","operation":0', '"operation":0,"type":"invoke"'),
     ],
 )
-def test_both_readers_agree_on_plain_files(old: str, new: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_both_readers_agree_on_plain_files(old: str, new: str) -> None:
     text = PLAIN.replace(old, new)
     assert is_plain(text)
-    one, other = read_with_both(text, monkeypatch)
+    one, other = read_with_both(text)
     assert one == other
     assert one.startswith("((Operation(")
 
 
-@native
 @pytest.mark.parametrize(
     ("old", "new"),
     [
@@ -165,12 +158,12 @@ def test_both_readers_agree_on_plain_files(old: str, new: str, monkeypatch: pyte
         (OK, OK + '{"type":"nemesis","what":"heal","time":6,"unit":"one"}\n'),
     ],
 )
-def test_other_files_fall_back_to_the_python_reader(old: str, new: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_other_files_fall_back_to_the_python_reader(old: str, new: str) -> None:
     text = PLAIN.replace(old, new)
     assert text != PLAIN
     if "unit" not in new:  # a line about something else is looked at later
         assert not is_plain(text)
-    one, other = read_with_both(text, monkeypatch)
+    one, other = read_with_both(text)
     assert one == other
 
 
@@ -242,46 +235,41 @@ def _random_response(random: Random, f: str, given: object) -> object:
 @pytest.mark.parametrize(("format", "recorded"), [("events", recorded_events), ("paired", recorded_pairs)])
 @pytest.mark.slow
 @pytest.mark.long
-def test_both_readers_agree_on_foreign_formats(
-    format: str, recorded: Callable[[Random], str], share: float, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_both_readers_agree_on_foreign_formats(format: str, recorded: Callable[[Random], str], share: float) -> None:
     random = Random(1)
     loaded = plain_ones = 0
     for _ in range(int(2000 * share)):
         data = recorded(random).encode()
         if random.random() < 0.3:
             data = damaged(random, [data])
-        one, other = read_with_both(data, monkeypatch, format)
+        one, other = read_with_both(data, format)
         assert one == other, data
         loaded += one.startswith("((Operation(")
         plain_ones += bool(data) and read_natively(data, format) is not None
     assert loaded > 500 * share
-    assert plain_ones > 500 * share or not plain.NATIVE
+    assert plain_ones > 500 * share
 
 
 @pytest.mark.slow
 @pytest.mark.long
-def test_recorded_files_are_read_natively(recordings: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_recorded_files_are_read_natively(recordings: Path) -> None:
     for path in recordings.glob("*.jsonl"):
         data = path.read_bytes()
         format = "events" if path.name.endswith(".events.jsonl") else "paired"
-        if plain.NATIVE:
-            assert read_natively(data, format) is not None, path
-        one, other = read_with_both(data, monkeypatch, format)
+        assert read_natively(data, format) is not None, path
+        one, other = read_with_both(data, format)
         assert one == other, path
 
 
-@native
-def test_both_readers_agree_on_overlapping_operations_of_one_process(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_both_readers_agree_on_overlapping_operations_of_one_process() -> None:
     events_in = [("invoke", "write", 1), ("invoke", "read", None), ("ok", "write", 1), ("ok", "read", 1)]
     rows = [{"process": 0, "type": kind, "f": f, "value": value, "t": 5} for kind, f, value in events_in]
     data = "".join(json.dumps(row) + "\n" for row in rows).encode()
     assert read_natively(data, "events") is not None
-    one, other = read_with_both(data, monkeypatch, "events")
+    one, other = read_with_both(data, "events")
     assert one == other
 
 
-@native
 @pytest.mark.parametrize(
     "times",
     [
@@ -293,20 +281,17 @@ def test_both_readers_agree_on_overlapping_operations_of_one_process(monkeypatch
         pytest.param([(0, 1_700_000_000_000, 1_700_000_000_009), (1, 1_700_000_000_003, -1)], id="milliseconds"),
     ],
 )
-def test_unusual_times_are_read_natively(
-    times: Sequence[tuple[int, int, int | None]], monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_unusual_times_are_read_natively(times: Sequence[tuple[int, int, int | None]]) -> None:
     rows = [
         {"client": client, "op": "write", "key": "x", "in": value, "out": None, "call": call, "return": end}
         for value, (client, call, end) in enumerate(times)
     ]
     data = "".join(json.dumps(row) + "\n" for row in rows).encode()
     assert read_natively(data, "paired") is not None
-    one, other = read_with_both(data, monkeypatch, "paired")
+    one, other = read_with_both(data, "paired")
     assert one == other
 
 
-@native
 def test_many_distinct_values_are_read_natively() -> None:
     """More than the table of texts has room for at first, and many of them alike."""
     lines = [
@@ -322,15 +307,14 @@ def test_operations_are_created_lazily(tmp_path: Path) -> None:
     history = jsonl.read("h", PLAIN.encode())
     assert len(history) == 1
     assert history.counts == {("write", "ok"): 1}
-    assert ("operations" in vars(history)) is not plain.NATIVE
+    assert "operations" not in vars(history)
     assert history.operations[0].input == 1
     assert history == History.from_events(history.events())
     assert hash(history) == hash(History(history.operations))
 
 
-@native
 @pytest.mark.parametrize("named", [{}, {"f": "read"}])
-def test_an_info_completes_the_second_of_two_open_operations(named, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_info_completes_the_second_of_two_open_operations(named) -> None:
     write = {"f": "write", "value": 1}
     rows = [
         {"type": "invoke", **write},
@@ -339,6 +323,6 @@ def test_an_info_completes_the_second_of_two_open_operations(named, monkeypatch:
         {"type": "info", **named},
     ]
     lines = (json.dumps({"process": 0, "value": None, "t": time} | row) + "\n" for time, row in enumerate(rows))
-    one, other = read_with_both("".join(lines), monkeypatch, "events")
+    one, other = read_with_both("".join(lines), "events")
     assert one == other
     assert "completed=3" in other

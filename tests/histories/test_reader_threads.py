@@ -6,14 +6,13 @@ from functools import cache, partial
 from pathlib import Path
 
 import pytest
+from general_reading import general_reader_only
 from thread_counts import repeat_until_interrupted, result_for_any_thread_count
 
 from splitbrain.errors import HistoryError
 from splitbrain.histories import files, general_reader
 from splitbrain.histories.formats.rows import plain
 from splitbrain.support.threads import reader_threads
-
-pytestmark = pytest.mark.skipif(not plain.NATIVE, reason="there is no native code here")
 
 CHUNK_BYTES = 1 << 16
 FORMATS = ("splitbrain", "paired", "events", "elle")
@@ -77,9 +76,7 @@ def read(format: str, data: bytes) -> str:
 
 
 def read_in_python(format: str, data: bytes) -> str:
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(plain, "NATIVE", False)
-        patch.setattr(general_reader, "NATIVE", False)
+    with general_reader_only():
         return read(format, data)
 
 

@@ -7,11 +7,8 @@ import pytest
 from checker_suite.clients import Load, write
 
 from splitbrain.bench.cli.checking import check_paths
-from splitbrain.histories._native import NATIVE
 from splitbrain.support import threads
 from splitbrain.support.threads import checker_threads, native_threads, reader_threads
-
-native = pytest.mark.skipif(not NATIVE, reason="there is no native code here")
 
 WITHOUT_ROOM_FOR_A_STACK = """
 import resource, sys, threading
@@ -40,7 +37,6 @@ def test_thread_count(monkeypatch, cores, has_memory_limit, expected):
     assert reader_threads(10**9) == checker_threads(10**7) == 1
 
 
-@native
 @pytest.mark.slow
 def test_check_uses_the_cores_for_reading_and_checking(tmp_path, monkeypatch):
     unused_core_counts = [2, 2, 2]  # Reading the bytes, parsing them, and checking the keys.
@@ -51,7 +47,6 @@ def test_check_uses_the_cores_for_reading_and_checking(tmp_path, monkeypatch):
     assert not unused_core_counts
 
 
-@native
 @pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="needs /proc and address space limits")
 def test_the_calling_thread_works_alone_if_no_thread_can_start(tmp_path):

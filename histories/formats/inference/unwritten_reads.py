@@ -55,7 +55,7 @@ def has_stated_outputs(builder: MappingBuilder) -> bool:
 
 
 def _has_known_format(index: ResponseIndex) -> bool:
-    """Whether a format fixes the value fields. Without native code, such a file goes through inference too."""
+    """Whether a format fixes the value fields. If it is not plain, such a file goes through inference too."""
     builder = index.builder
     if builder.format != "records":
         return True

@@ -11,17 +11,13 @@ from random import Random
 
 import pytest
 from checker_suite.clients import Load, records
+from general_reading import general_reader_only
 from late_mutations import use_small_samples
 
 from splitbrain.histories import general_reader
-from splitbrain.histories._native import NATIVE
 from splitbrain.histories.columns import NO_TIME
 from splitbrain.histories.field_mapping import NO_OPTIONS
 from splitbrain.histories.formats.detect import detect
-
-if not NATIVE:
-    pytest.skip("the sampled reader needs native code", allow_module_level=True)
-
 from splitbrain.histories.formats.sampled import reader
 from splitbrain.histories.formats.sampled.scan import NeedsGeneralReaderError, Scan
 
@@ -141,6 +137,6 @@ def test_both_readers_give_the_same_order_and_report(
     assert cli("check", path).stdout == report
 
     sampled = reader.read(path.name, data, format, NO_OPTIONS)
-    monkeypatch.setattr(general_reader, "NATIVE", False)
-    general = general_reader.read(path.name, data, format, NO_OPTIONS)
+    with general_reader_only():
+        general = general_reader.read(path.name, data, format, NO_OPTIONS)
     assert (sampled.operations, sampled.labels, sampled.coarse) == (general.operations, general.labels, general.coarse)

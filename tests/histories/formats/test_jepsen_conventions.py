@@ -1,12 +1,14 @@
 """The habits of Jepsen's tests, as they show in their histories, with and without native code."""
 
 import json
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import nullcontext
 from pathlib import Path
 from random import Random
 
 import pytest
 from fuzz import EDN, JSON, damaged
+from general_reading import general_reader_only
 
 from splitbrain import check
 from splitbrain.checkers.checker import Budget
@@ -16,25 +18,21 @@ from splitbrain.checkers.verdict import Validity
 from splitbrain.errors import HistoryError
 from splitbrain.histories import general_reader
 from splitbrain.histories.formats.known_formats import read_natively
-from splitbrain.histories.formats.rows import plain
 from splitbrain.histories.history import History
 from splitbrain.histories.store import load
 
 Loaded = Callable[[str], History]
 
 
-@pytest.fixture(params=["native", "python"])
-def loaded(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Loaded:
-    if request.param == "native" and not plain.NATIVE:
-        pytest.skip("there is no native code here")
-    monkeypatch.setattr(plain, "NATIVE", request.param == "native")
-
+@pytest.fixture(params=[nullcontext, general_reader_only], ids=["native", "general"])
+def loaded(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Loaded]:
     def load_text(text: str) -> History:
         path = tmp_path / "history.edn"
         path.write_text(text)
         return load(path)
 
-    return load_text
+    with request.param():
+        yield load_text
 
 
 def lines(*ops: str) -> str:
@@ -290,13 +288,11 @@ def compare_native_reader(texts: list[bytes], format: str) -> int:
     for text in texts:
         found += read_natively(text, format) is not None
         result = read(text, format)
-        with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(plain, "NATIVE", False)
+        with general_reader_only():
             assert read(text, format) == result, text
     return found
 
 
-@pytest.mark.skipif(not plain.NATIVE, reason="there is no native code here")
 @pytest.mark.slow
 @pytest.mark.long
 def test_native_code_reads_the_same_json() -> None:
@@ -307,7 +303,6 @@ def test_native_code_reads_the_same_json() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(not plain.NATIVE, reason="there is no native code here")
 def test_native_code_reads_the_same_edn() -> None:
     random = Random(1)
     texts = [random_edn(random).encode() for _ in range(260)]

@@ -2,13 +2,13 @@
 
 import json
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
 from itertools import product
 from pathlib import Path
 from random import Random
 
 import pytest
 from checker_suite.notations import Record, edn_lines, json_lines
+from general_reading import general_reader_only
 from late_mutations import mutate_late_record, use_small_samples
 from msgspec.structs import replace
 from unusual_lines import CASES, events, registers, transactions
@@ -17,11 +17,10 @@ import splitbrain
 from splitbrain import HistoryError, Operation
 from splitbrain.histories import general_reader
 from splitbrain.histories.formats.rows import plain
+from splitbrain.histories.formats.sampled import scan
 from splitbrain.histories.formats.vocabulary import is_blank
 from splitbrain.histories.store import load_bytes
 from splitbrain.histories.transactions import reader as transaction_reader
-
-pytestmark = pytest.mark.skipif(not plain.NATIVE, reason="there is only one reader without native code")
 
 EXTRA_NAMES = ("meta", "tags", "debug", "timeout", "cached", "retries", "note", "extra")
 EXTRA_VALUES = (("ok", "failed"), ("ok", "timeout"), (200, 503), (False, True), ("ci", "ci"))
@@ -36,25 +35,17 @@ def short_files_are_sampled(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.fixture
 def python_reads(monkeypatch: pytest.MonkeyPatch) -> list[str]:
-    """Gets an entry whenever Python parses a whole file although native code is enabled."""
+    """Gets an entry whenever Python parses a whole file outside of `general_reader_only`."""
     names = []
-    records_in = general_reader.records_in
+    records_in, native_read = general_reader.records_in, plain.read
 
     def recording(name: str, *arguments, **options):
-        if general_reader.NATIVE:
+        if plain.read is native_read:
             names.append(name)
         return records_in(name, *arguments, **options)
 
     monkeypatch.setattr(general_reader, "records_in", recording)
     return names
-
-
-@contextmanager
-def without_native_readers() -> Iterator[None]:
-    with pytest.MonkeyPatch.context() as patch:
-        for module in (general_reader, plain, transaction_reader):
-            patch.setattr(module, "NATIVE", False)
-        yield
 
 
 def loaded(data: bytes) -> list[object]:
@@ -75,7 +66,7 @@ def described(operation: Operation) -> str:
 
 def assert_readers_agree(data: bytes) -> None:
     natively = loaded(data)
-    with without_native_readers():
+    with general_reader_only():
         assert natively == loaded(data)
 
 
@@ -112,12 +103,23 @@ NOTATIONS: dict[str, Callable[[list[Record]], bytes]] = {
 }
 
 
+@pytest.mark.usefixtures("short_files_are_sampled")
+@pytest.mark.parametrize("name", NOTATIONS)
+def test_the_comparisons_do_not_use_a_native_reader(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    data = NOTATIONS[name](alternating(100, "env", ("ci", "ci"), True))
+    monkeypatch.setattr(plain, "_reader", None)
+    monkeypatch.setattr(scan, "_reader", None)
+    monkeypatch.setattr(transaction_reader, "_plain", None)
+    with general_reader_only():
+        assert len(load_bytes("file", data, None, {})) == 100
+
+
 def verdicts(path: Path, notation: str, lengths: tuple[int, ...], case: tuple) -> set[str]:
     found = set()
     for length in lengths:
         path.write_bytes(NOTATIONS[notation](alternating(length, *case)))
         found.add(splitbrain.check(path).validity)
-        with without_native_readers():
+        with general_reader_only():
             found.add(splitbrain.check(path).validity)
     return found
 

@@ -8,22 +8,17 @@ from random import Random
 import pytest
 from checker_suite import notations
 from checker_suite.clients import Load, records
+from general_reading import general_reader_only
 from late_mutations import mutate_late_record, use_small_samples
 from notations import generate_file
+from sampled_reading import facts, is_read_alike
 
 import splitbrain
 from splitbrain import HistoryError
 from splitbrain.histories import general_reader
-from splitbrain.histories._native import NATIVE
 from splitbrain.histories.field_mapping import NO_OPTIONS, OWN_MODEL, Options, parse
 from splitbrain.histories.formats.detect import detect
 from splitbrain.histories.formats.parsers.times import nanoseconds
-
-if not NATIVE:
-    pytest.skip("the sampled reader needs native code", allow_module_level=True)
-
-from sampled_reading import facts, is_read_alike
-
 from splitbrain.histories.formats.sampled import reader
 from splitbrain.histories.formats.sampled.scan import NeedsGeneralReaderError, Scan
 
@@ -170,17 +165,15 @@ def loaded(path: Path) -> object:
     ],
     ids=["status", "unit", "null time", "null value", "repeated id", "truncated"],
 )
-def test_a_late_irregular_record_in_a_large_file(
-    change: dict | None, expected: str, tmp_path: Path, monkeypatch
-) -> None:
+def test_a_late_irregular_record_in_a_large_file(change: dict | None, expected: str, tmp_path: Path) -> None:
     rows = generated(with_faults, "unique", 4_499)
     write = rows[-1] | {"op": "write", "key": "k9", "arg": 77, "result": None, "seq": 9000}
     data = notations.json_lines([*rows, write, write | {"seq": 9001} | (change or {})])
     assert len(data) > general_reader.MIN_SAMPLED_BYTES
     (path := tmp_path / "history.jsonl").write_bytes(data if change else data[:-20])
     result = loaded(path)
-    monkeypatch.setattr(general_reader, "NATIVE", False)
-    assert result == loaded(path)
+    with general_reader_only():
+        assert result == loaded(path)
     assert expected in str(result)
 
 

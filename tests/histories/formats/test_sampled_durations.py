@@ -7,15 +7,9 @@ import pytest
 from checker_suite import notations
 from checker_suite.clients import Load, records
 from late_mutations import mutate_late_record, use_small_samples
-
-from splitbrain.histories._native import NATIVE
-from splitbrain.histories.field_mapping import NO_OPTIONS, parse
-
-if not NATIVE:
-    pytest.skip("the sampled reader needs native code", allow_module_level=True)
-
 from sampled_reading import is_read_alike
 
+from splitbrain.histories.field_mapping import NO_OPTIONS, parse
 from splitbrain.histories.formats.sampled import reader
 
 EPOCH_NS = 1_767_225_600 * 10**9

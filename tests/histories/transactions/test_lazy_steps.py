@@ -7,6 +7,7 @@ from random import Random
 from typing import Any
 
 import pytest
+from general_reading import general_reader_only
 from late_mutations import ODD_VALUES, mutate_late_record, use_small_samples
 from same_transactions import assert_same_transactions
 
@@ -16,11 +17,8 @@ from splitbrain.checkers.transactions import steps
 from splitbrain.histories import general_reader, store
 from splitbrain.histories.formats.rows.lazy_values import LazyValues, lazily_decoded
 from splitbrain.histories.formats.rows.plain import NOT_PLAIN, decoded_values
-from splitbrain.histories.transactions.reader import NATIVE
 from splitbrain.histories.transactions.step_lists import are_transactions
 from splitbrain.histories.transactions.step_objects import with_steps
-
-pytestmark = pytest.mark.skipif(not NATIVE, reason="there is no native code here")
 
 LAYOUTS = ("guide", "seconds", "outcomes")
 
@@ -103,11 +101,10 @@ def facts(history: History | str, *, is_paired: bool) -> object:
     return [*about, are_transactions(history), *map(repr, history)]
 
 
-def is_converted_natively(data: bytes, monkeypatch: pytest.MonkeyPatch) -> bool:
+def is_converted_natively(data: bytes) -> bool:
     """Whether the steps take the fast path. In any case, the results must be those of the Python code."""
     history = loaded(data)
-    with monkeypatch.context() as patch:
-        patch.setattr(general_reader, "NATIVE", False)
+    with general_reader_only():
         expected = loaded(data)
     is_paired = isinstance(history, History) and history.reading.format == "paired"
     assert facts(history, is_paired=is_paired) == facts(expected, is_paired=is_paired)
@@ -124,14 +121,14 @@ def is_converted_natively(data: bytes, monkeypatch: pytest.MonkeyPatch) -> bool:
 
 
 @pytest.mark.parametrize("layout", LAYOUTS)
-def test_ordinary_files_take_the_fast_path(layout: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_ordinary_files_take_the_fast_path(layout: str) -> None:
     for seed, separators in enumerate((None, (",", ":"), (" , ", " : "))):
-        assert is_converted_natively(lines(generated(Random(seed), layout), separators), monkeypatch)
+        assert is_converted_natively(lines(generated(Random(seed), layout), separators))
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("layout", LAYOUTS)
-def test_odd_records_and_steps(layout: str, monkeypatch: pytest.MonkeyPatch, share: float) -> None:
+def test_odd_records_and_steps(layout: str, share: float) -> None:
     count, taken = round(200 * share), 0
     for seed in range(count):
         random = Random(f"{layout} {seed}")
@@ -140,7 +137,7 @@ def test_odd_records_and_steps(layout: str, monkeypatch: pytest.MonkeyPatch, sha
         data = bytearray(lines(records))
         if seed % 7 == 0:
             data[-random.randrange(1, 500)] = random.choice(b'\n\t\0\xff ",:.-e0\\{}[]')
-        taken += is_converted_natively(bytes(data), monkeypatch)
+        taken += is_converted_natively(bytes(data))
     assert count / 5 < taken < count
 
 

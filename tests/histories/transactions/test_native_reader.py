@@ -10,9 +10,7 @@ from same_transactions import assert_same_transactions
 from splitbrain.checkers.transactions import judge, transactions_of
 from splitbrain.histories import general_reader, store
 from splitbrain.histories.history import History
-from splitbrain.histories.transactions.reader import NATIVE, read
-
-pytestmark = pytest.mark.skipif(not NATIVE, reason="there is no native code here")
+from splitbrain.histories.transactions.reader import read
 
 
 def saved_bytes(history: History, path: Path) -> bytes:

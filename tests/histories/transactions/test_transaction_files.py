@@ -16,7 +16,6 @@ from splitbrain.histories.event import NemesisEvent
 from splitbrain.histories.history import History
 from splitbrain.histories.store import load
 from splitbrain.histories.transactions.files import TransactionFile
-from splitbrain.histories.transactions.reader import NATIVE
 
 HEADER = '{"format":"splitbrain","version":1}\n'
 OURS = (
@@ -56,10 +55,6 @@ def assert_matches_general_reader(path: Path) -> None:
     assert "whole" not in vars(found)
 
 
-needs_native = pytest.mark.skipif(not NATIVE, reason="there is no native code here")
-
-
-@needs_native
 def test_operations_match_the_history(tmp_path: Path) -> None:
     random = Random(5)
     for name in ("history.jsonl", "history.edn"):
@@ -70,7 +65,6 @@ def test_operations_match_the_history(tmp_path: Path) -> None:
             assert_matches_general_reader(tmp_path / name)
 
 
-@needs_native
 def test_faults_nodes_and_errors_match_the_general_reader(tmp_path: Path) -> None:
     (tmp_path / "ours.jsonl").write_text(OURS)
     assert_matches_general_reader(tmp_path / "ours.jsonl")

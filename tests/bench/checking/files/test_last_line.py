@@ -301,7 +301,6 @@ def test_joined_files(cli, tmp_path, name, share):
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(not general_reader.NATIVE, reason="needs the native reader")
 @pytest.mark.parametrize("name", ["JSON Lines", "EDN", "end last", "value last"])
 def test_a_cut_file_is_read_natively(tmp_path, monkeypatch, name):
     text = FORMATS[name](correct_rows(0, 40))

@@ -5,7 +5,6 @@ import json
 import pytest
 
 from splitbrain import Recorder, check, load
-from splitbrain.histories import general_reader
 from splitbrain.histories.formats.sampled.reader import try_read
 
 ADDS = [("add", 1, None), ("add", 5, None)]
@@ -100,7 +99,6 @@ def test_a_sql_log_keeps_the_spaces_around_a_result(tmp_path, answers, grade):
     assert check(written(tmp_path, "log.csv", text), answers=answers).grade == grade
 
 
-@pytest.mark.skipif(not general_reader.NATIVE, reason="needs the native reader")
 @pytest.mark.parametrize(
     ("update", "usual", "odd"),
     [("write", "v{}", "v{}\t"), ("write", "v{}", "v{}\N{NO-BREAK SPACE}"), ("add", "[{}]", "['{}']")],

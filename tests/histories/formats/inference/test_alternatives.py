@@ -8,7 +8,6 @@ import pytest
 import splitbrain
 from splitbrain.bench.cli.main import run
 from splitbrain.histories import general_reader
-from splitbrain.histories._native import NATIVE
 from splitbrain.histories.formats.inference import identities, outcomes, write_responses
 
 
@@ -178,7 +177,6 @@ def test_a_new_rule_cannot_forget_its_alternative(module, rules, rule, notation,
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(not NATIVE, reason="the sampled reader needs native code")
 @pytest.mark.parametrize(
     "notation",
     [(OK, server("db")), (OK, remark("crashed", True)), (status("error", None, "aborted"),), (result(0, 1),)],
