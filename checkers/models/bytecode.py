@@ -4,7 +4,7 @@ The state is a set of named *cells*. Each operation compiles to a *program*: ins
 an instruction fails, the operation cannot take effect in that state with its recorded result. For example, a transfer
 of 5 from a to b compiles to `LEAST a 5, ADD a -5, ADD b 5`.
 
-Programs must be equivalent to the model's `step`, which is used when native code is unavailable. Tests compare them.
+Programs must be equivalent to the model's `step`, which defines the model. Tests compare them.
 """
 
 from collections.abc import Callable, Mapping, Sequence

@@ -23,7 +23,7 @@ From Python:
     isolation("snapshot-isolation")               # a checker, for a workload: .check(history, budget) -> Verdict
 
 `steps` converts a history to the columns of `histories.transactions`, after `expansion` has turned deletes and `scans`
-into reads and writes. `dependencies` finds the edges, and `analysis` decides each of the `levels` with a graph. For
+into reads and writes. The native `kernel` finds the edges, and `analysis` decides the `levels` with graphs. For
 `registers`, `polygraph` searches for a write order, and `inference` finds a cycle if there is none. `anomalies` names a
 violation, `verification` confirms it from the recorded steps, and `messages` explains it. `unknown_outcomes` decides
 when the reads of an indeterminate transaction count.

@@ -1,8 +1,11 @@
 // Finds Adya's write-write (ww), write-read (wr) and read-write (rw) dependencies, and the anomalies of single steps. A
-// register has no known version order, so it yields only wr edges. dependencies.py is the Python equivalent.
+// register has no known version order, so it yields only wr edges.
+//
+// An append that was never read comes after all elements that were read, because every read shows a prefix of the list.
+// Failed transactions are left out, and so are transactions of unknown outcome whose writes were never read.
 //
 // For example, A appends 1, B appends 2, C reads [1] and D reads [1, 2]. The edges are A -> B (ww), A -> C and B -> D
-// (wr), and C -> B (rw).
+// (wr), and C -> B (rw). A "problem" is an anomaly in one step, such as an aborted read.
 //
 // `t` is a transaction and `k` a key. A step's version counts from 1. It is 0 for the initial state or an unread
 // append, and -1 if unknown. Version v has the writer `writers[version_offsets[k] + v - 1]`, which is negative if there
@@ -44,7 +47,7 @@ public:
     int32_t nodes;  // the number of transactions plus hubs (see `link_unread`)
     std::vector<uint8_t> committed;
     Edges ww_edges, wr_edges, rw_edges;
-    std::vector<int32_t> problems;  // flat (Problem, transaction, step) triples
+    std::vector<int32_t> problems;  // flat (Problem, transaction, step) triples, sorted
     std::vector<UnreadAppends> unread;
 
 private:

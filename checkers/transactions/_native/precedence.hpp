@@ -1,4 +1,8 @@
-// Orders and cycles of the precedence graph. precedence.py is the equivalent in Python, and explains the algorithms.
+// Orders and cycles of the precedence graph.
+//
+// A cycle violates an isolation level. For a real-time level, so does a path back in time. For example, with A -> B,
+// A called at 5 and B returned at 3, B cannot commit before 5: `schedule` reports it as late, and `real_time_violation`
+// finds the path [A, B]. All times here are positions in the history's event order.
 #pragma once
 
 #include <algorithm>
@@ -95,8 +99,11 @@ struct Graph {
 };
 
 // Appends to `late` the commit nodes that are forced past their transaction's return. Returns false on a cycle.
-// This is Kahn's topological sort, which also computes the earliest time of each node.
-// That time is the latest call among the node and its ancestors.
+//
+// This is a topological sort (Kahn 1962): a node is ready once all its predecessors are, which never happens on a
+// cycle. It also gives each node its earliest time, the latest call among the node and its ancestors. Only start nodes
+// have a call. No order lets a node happen earlier, and these times respect every edge. So a valid order exists if and
+// only if there is no cycle and no commit is late.
 inline bool schedule(const Graph& graph, std::vector<int32_t>& late) {
     const Adjacency successors = graph.successors();
     const int32_t size = successors.size();
@@ -165,7 +172,7 @@ inline std::vector<int32_t> components(const Adjacency& successors) {
 }
 
 // A short cycle: the shortest, unless finding it takes more steps than allowed. Empty if there is none.
-// It runs a breadth-first search from each node, within that node's component.
+// It runs a breadth-first search from each node, within that node's component. No edge may lead from a node to itself.
 inline std::vector<int32_t> short_cycle(const Graph& graph, int64_t max_steps) {
     const Adjacency successors = graph.successors();
     const std::vector<int32_t> component = components(successors);
@@ -204,7 +211,8 @@ inline std::vector<int32_t> short_cycle(const Graph& graph, int64_t max_steps) {
 }
 
 // A short path that contradicts real time: its last transaction returned before its first was called.
-// It searches backwards from each late node, breadth first.
+// It searches backwards from each late node of `schedule`, breadth first. The path is the shortest, unless finding it
+// takes more steps than allowed.
 inline std::vector<int32_t> real_time_violation(const Graph& graph, const ArrayView<int32_t>& late, int64_t max_steps) {
     const Adjacency predecessors = graph.successors().reversed();
     std::vector<int32_t> seen(predecessors.size(), -1), next_on_path(predecessors.size()), best, layer, next_layer;

@@ -1,8 +1,13 @@
 // Checks read atomic and causal consistency on lists: a reader must not miss a write of a transaction that it sees.
-// visibility.py is the Python equivalent.
 //
-// A transaction sees the writers of the elements that it read, and its predecessors in its session. For causal
-// consistency, this relation is transitive.
+// For example, T1 appends to x and y. If T2 reads T1's element in x but an empty y, the violation is the path (T1, T2).
+//
+// A transaction sees the writers of all elements that it read and, at levels with sessions, its predecessors in its
+// session. Under causal consistency, it also sees everything that those saw. For each reader:
+//
+// 1. List the "suspects": the writers that it missed, although they precede it in a topological order. It cannot see
+//    later ones, and an order close to real time leaves few suspects.
+// 2. Search backwards through the transactions that it sees. Reaching a suspect is a violation.
 //
 // `t` is a transaction and `k` a key. A step's version counts from 1. It is 0 for the initial state or an unread
 // append, and -1 if unknown. Version v has the writer `writers[version_offsets[k] + v - 1]`, which is negative if
@@ -20,8 +25,9 @@ struct StepLimitReached {};
 
 class Visibility {
 public:
-    // `order` lists each transaction after the ones that it sees. `session_predecessor` is empty if the level ignores
-    // sessions.
+    // `order` lists each transaction after the ones that it sees, and the writers of each list in the order of their
+    // versions. `session_predecessor` has -1 for a session's first transaction, and is empty if the level ignores
+    // sessions. `max_steps` limits the number of list elements to visit.
     Visibility(const Transactions& history, const ArrayView<uint8_t>& committed, const ArrayView<int32_t>& order,
                const ArrayView<int32_t>& session_predecessor, bool is_transitive, int64_t max_steps)
         : history_(history), committed_(committed), session_predecessor_(session_predecessor),

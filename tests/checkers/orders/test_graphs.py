@@ -1,4 +1,4 @@
-"""Components, paths, cycles and orders, in Python and in native code, agree with those of networkx."""
+"""Components, paths, cycles and orders agree with those of networkx."""
 
 from array import array
 from collections.abc import Iterator
@@ -8,21 +8,13 @@ from random import Random
 import networkx as nx
 import pytest
 
-from splitbrain.checkers.orders.graphs import components, shortest_cycle, shortest_path, topological_order
+from splitbrain.checkers.orders.graphs import components, shortest_path, topological_order
 from splitbrain.checkers.transactions import kernel
 from splitbrain.checkers.transactions.dependencies import Edges
 from splitbrain.checkers.transactions.precedence import Graph
 from splitbrain.checkers.transactions.topological_order import TopologicalOrder
 
 NOTHING = Edges.of([])
-
-
-@pytest.fixture(params=["python", "native"])
-def implementation(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
-    if request.param == "python":
-        monkeypatch.setattr(kernel, "NATIVE", False)
-    elif not kernel.NATIVE:
-        pytest.skip("there is no native code here")
 
 
 def graphs(*, acyclic: bool = False) -> Iterator[nx.DiGraph]:
@@ -73,9 +65,10 @@ def test_shortest_paths_have_at_least_one_edge() -> None:
             assert nx.is_path(graph, path)
 
 
-def test_a_search_without_steps_still_finds_a_cycle() -> None:
+def test_a_search_without_steps_still_finds_a_cycle(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(kernel, "MAX_PATH_STEPS", 0)
     for graph in graphs():
-        cycle = shortest_cycle(lists(graph), 0)
+        cycle = list(kernel.short_cycle(Graph(len(graph), len(graph), (Edges.of(graph.edges),), NOTHING)))
         assert bool(cycle) != nx.is_directed_acyclic_graph(graph)
         assert is_cycle(graph, cycle)
 
@@ -105,7 +98,6 @@ def test_incremental_order_rejects_exactly_the_edges_that_close_a_cycle() -> Non
             assert all(order.position[one] < order.position[other] for one, other in graph.edges)
 
 
-@pytest.mark.usefixtures("implementation")
 @pytest.mark.parametrize("split", [False, True])
 def test_cycles_of_transactions(split: bool) -> None:
     random = Random(4)
@@ -124,7 +116,6 @@ def test_cycles_of_transactions(split: bool) -> None:
         assert is_cycle(graph, cycle)
 
 
-@pytest.mark.usefixtures("implementation")
 def test_paths_of_transactions_against_real_time() -> None:
     random = Random(5)
     for graph in graphs(acyclic=True):
@@ -144,13 +135,16 @@ def test_paths_of_transactions_against_real_time() -> None:
             assert len(path) - 1 == against[path[0], path[-1]] == min(against.values())
 
 
-@pytest.mark.usefixtures("implementation")
 def test_orders_of_transactions() -> None:
     random = Random(6)
     for graph in graphs(acyclic=True):
         size = len(graph)
         ours = Graph(size, size, (Edges.of(graph.edges),), NOTHING)
-        order = list(kernel.chronological(ours, array("i", random.sample(range(size), size))))
+        returns = array("i", random.sample(range(size), size))
+        order = list(kernel.chronological(ours, returns))
         assert sorted(order) == list(graph)
+        # A transaction is due when it or one of its descendants returns.
+        due = [min(returns[each] for each in {t, *nx.descendants(graph, t)}) for t in order]
+        assert due == sorted(due)
         graph.add_edges_from(pairwise(order))
         assert list(nx.topological_sort(graph)) == order

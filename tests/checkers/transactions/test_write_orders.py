@@ -16,7 +16,6 @@ from splitbrain.checkers.transactions import (
     IsolationVerdict,
     isolation,
     judge,
-    kernel,
     refutation,
     transactions_of,
 )
@@ -138,7 +137,6 @@ def test_repeated_values_never_give_a_wrong_verdict(lists: bool, share: float) -
             assert lists or plain.validity != "unknown", txns
 
 
-@pytest.mark.parametrize("native", {kernel.NATIVE, False})
 @pytest.mark.parametrize(
     ("values", "read", "validity"),
     [
@@ -150,10 +148,7 @@ def test_repeated_values_never_give_a_wrong_verdict(lists: bool, share: float) -
         (((1, 2), (3, 4)), (1, 2), "invalid"),
     ],
 )
-def test_files_with_unusual_values(
-    values: Any, read: Any, validity: str, native: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(kernel, "NATIVE", native)
+def test_files_with_unusual_values(values: Any, read: Any, validity: str, tmp_path: Path) -> None:
     save(serial(*([("w", "x", value)] for value in values), [("r", "x", read)]), tmp_path / "history.jsonl")
     assert check(tmp_path / "history.jsonl").validity == validity
 
@@ -191,9 +186,7 @@ def test_strict_verdicts_equal_those_of_the_multi_register_model(initial: int | 
             assert check(History(history_of(txns).operations, initial=initial)).validity == expected.validity, txns
 
 
-@pytest.mark.parametrize("native", {kernel.NATIVE, False})
-def test_a_response_may_have_only_the_reads(native: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(kernel, "NATIVE", native)
+def test_a_response_may_have_only_the_reads(tmp_path: Path) -> None:
     first, second = serial([("r", "x", None), ("append", "x", 1)], [("r", "x", (1,))]).operations
     for output, validity in (((("r", "x", None),), "valid"), (None, "unknown")):
         save(History([replace(first, output=output), second]), tmp_path / "history.jsonl")

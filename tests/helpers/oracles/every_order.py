@@ -79,7 +79,7 @@ def levels_of(txns: Sequence[Txn], versions: Keeps = ORDERS[""]) -> dict[str, bo
             _runs({}, frozenset(each), keeps) for each in _possible_commit_sets(txns)
         )
     found["monotonic-atomic-view"] = any(map(_nothing_vanishes, _orders(txns, versions)))
-    inner = all(map(_agrees_with_itself, txns))
+    inner = all(map(agrees_with_itself, txns))
     found["read-atomic"] = inner and any(_misses_nothing(order, None) for order in _orders(txns, versions))
     session = ORDERS["strong-session-"]
     found["strong-session-read-atomic"] = inner and any(
@@ -204,7 +204,7 @@ def _nothing_vanishes(order: Sequence[Txn]) -> bool:
     return True
 
 
-def _agrees_with_itself(txn: Txn) -> bool:
+def agrees_with_itself(txn: Txn) -> bool:
     """Whether a transaction finds its own writes, and what it has found before."""
     known: dict[str, Value] = {}
     own: dict[str, tuple[Value, ...]] = defaultdict(tuple)

@@ -159,7 +159,7 @@ def _cases(txns: Sequence[Txn], first: Rows, *, phantoms: bool = True) -> Iterat
             for key, fits in _observations(txn, step, phantoms=phantoms):
                 steps.append([("r", key, name) for on, value, name in written if on == key and fits(value)])
         own = (Txn(txn.process, txn.outcome, each, txn.call, txn.end) for each in product(*steps))
-        versions.append([each for each in own if not phantoms or every_order._agrees_with_itself(each)])
+        versions.append([each for each in own if not phantoms or every_order.agrees_with_itself(each)])
     return map(list, product(*versions))
 
 
