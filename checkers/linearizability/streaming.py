@@ -9,7 +9,7 @@ none, which is a violation. A configuration has a model state and three groups o
 - *lost*: operations that ended with an unknown outcome and have not taken effect yet, grouped by kind.
 
 The checker branches only when an operation returns, and then tries sequences of operations that explain the response.
-This is just-in-time linearization (engines/python/configurations.py), without knowing the responses of open operations.
+This is just-in-time linearization (_native/window.hpp), without knowing the responses of open operations.
 
 One shortcut avoids trying all orders of *blind* operations, such as writes, which ignore the previous state. When
 `write 1` returns above, the order 2, 1 is not tried, because only operations that are open now could notice the 2. When

@@ -14,7 +14,7 @@ from splitbrain.checkers.linearizability.engines.columns import (
     RegisterColumns,
     Times,
 )
-from splitbrain.checkers.linearizability.engines.python.rank import NO_TIME
+from splitbrain.checkers.linearizability.engines.kernel import NO_RETURN_TIME
 from splitbrain.histories.event import Completion, Event, Invocation
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Value
@@ -33,7 +33,7 @@ def columns(recorded: Recorded) -> list[RegisterColumns]:
 def unsorted(recorded: Recorded, seed: int = 1) -> RegisterColumns:
     """The operations of a single-key history, shuffled and with nanosecond timestamps."""
     order = np.random.default_rng(seed).permutation(len(recorded))
-    ends = np.where(recorded.return_ == OPEN, NO_TIME, recorded.return_)
+    ends = np.where(recorded.return_ == OPEN, NO_RETURN_TIME, recorded.return_)
     return _columns(recorded, Times(_array("q", recorded.call[order]), _array("q", ends[order])), order)
 
 

@@ -1,4 +1,4 @@
-"""The options and results of a linearizability search, shared by the native and Python implementations.
+"""The options and results of a linearizability search.
 
 A *configuration* is a search state: the linearized operations and the resulting model state. A *segment* is the part of
 a history around the point where the search is stuck, which is checked on its own.
@@ -17,7 +17,7 @@ STALL_CONFIGURATIONS: Final = 1_000
 
 
 class PruningRule(IntFlag):
-    """Pruning rules, explained in python/configurations.py. Tests verify that none changes a verdict."""
+    """Pruning rules, explained in _native/window.hpp. Tests verify that none changes a verdict."""
 
     GREEDY = 1  # Linearize a read as soon as it is legal.
     SYMMETRY = 2  # Try only one of several identical operations.
@@ -68,7 +68,7 @@ class SearchResult(Struct, frozen=True):
 
 
 class Sweep(Struct, frozen=True):
-    """The result of one search of bounded width (python/frontier.py). With a `reason`, it reached a limit."""
+    """The result of one search of bounded width (_native/frontier.hpp). With a `reason`, it reached a limit."""
 
     reason: StopReason
     configurations: int

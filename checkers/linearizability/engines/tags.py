@@ -9,7 +9,7 @@
 An unrecorded tag is guessed: it is the key's first recorded tag with the same content, or else a new one. An order that
 fits these tags is a linearization. If there is none, different tags may still fit, so only a valid result counts.
 
-This needs native code, and works on whole columns: `take_rows(column, rows)` is `[column[row] for row in rows]`.
+This works on whole columns: `take_rows(column, rows)` is `[column[row] for row in rows]`.
 Columns hold value numbers. `ValueTables` maps each to a canonical number (`same`, below `count`) and, for a pair, to
 those of its elements (`first` and `second`, otherwise NOWHERE).
 """
@@ -27,15 +27,16 @@ from splitbrain.histories.column_functions import (
     sort_into_groups,
     take_rows,
 )
-from splitbrain.histories.columns import Columns
+from splitbrain.histories.columns import OUTCOMES, Columns
 
 from ...models.object_requests import EXISTS
 from . import kernel
 from .columns import CAS, NOWHERE, READ, WRITE
 from .meter import Limits
-from .registers import FAIL, OK, Registers, ValueTables, as_registers
+from .registers import Registers, ValueTables, as_registers
 
 _KINDS = {"get": READ, "put": WRITE, "delete": WRITE, "create": CAS, "put-if": CAS, "delete-if": CAS}
+_OK, _FAIL = OUTCOMES.index("ok"), OUTCOMES.index("fail")
 _TRUE, _NOT_BOOLEAN = 1, 2
 """Entries of `ValueTables.truth`."""
 _MISSING = 0
@@ -111,15 +112,15 @@ class _Rows:
             return take_rows(table, take_rows(column, rows))
 
         # Select the rows of each type of operation.
-        gets = filter_rows(self._rows_named("get"), history.outcome, {OK})
+        gets = filter_rows(self._rows_named("get"), history.outcome, {_OK})
         found_gets = _non_null_rows(gets, outputs)
         plain_puts = self._rows_named("put", "create")
         put_ifs = self._rows_named("put-if")
         delete_ifs = self._rows_named("delete-if")
         # The puts that may have taken effect: they neither returned False nor failed.
         puts = self._rows_named("put") + filter_rows(self._rows_named("create", "put-if"), truth, {_TRUE, _NOT_BOOLEAN})
-        puts = filter_rows(puts, history.outcome, history.outcomes - {FAIL})
-        tagged = filter_rows(filter_rows(puts, history.outcome, {OK}), truth, {_NOT_BOOLEAN})
+        puts = filter_rows(puts, history.outcome, history.outcomes - {_FAIL})
+        tagged = filter_rows(filter_rows(puts, history.outcome, {_OK}), truth, {_NOT_BOOLEAN})
 
         # Unpack the results of gets, (content, tag), and the expected tags.
         contents = part(numbers.first, history.output, found_gets)

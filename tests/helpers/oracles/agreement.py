@@ -1,14 +1,12 @@
-"""Every engine on one history of a register, native code and its twin in Python, held against the known verdict."""
+"""Compares every engine of the kernel with the known verdict of a register history."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 
 from msgspec.structs import replace
 
 from splitbrain.checkers import porcupine
 from splitbrain.checkers.linearizability.engines import kernel
 from splitbrain.checkers.linearizability.engines.columns import NEVER, NOWHERE, RegisterColumns
-from splitbrain.checkers.linearizability.engines.meter import NO_LIMITS, Meter
-from splitbrain.checkers.linearizability.engines.python import tighten, wgl, zones
 from splitbrain.checkers.linearizability.engines.search_result import STALL_CONFIGURATIONS, SearchMethod, SearchResult
 
 
@@ -37,41 +35,18 @@ def is_linearization(columns: RegisterColumns, order: Sequence[int]) -> bool:
     return sorted(order) == sorted({*order} | {i for i, end in enumerate(return_) if end != NEVER})
 
 
-def check_all(columns: RegisterColumns, expected: bool) -> None:
-    """The kernel and its twin in Python give the expected verdict, and what can have one outcome only is the same."""
-    check_kernel(columns, expected)
-    check_search(columns, expected, wgl.search)
-    answer = kernel.zones(columns)
-    try:
-        order = zones.decide(columns, Meter(NO_LIMITS))
-    except zones.InapplicableError:
-        assert answer is None
-    else:
-        assert answer is not None
-        assert list(answer.order) == (order or [])
-        assert (order is not None) is expected
-    smaller, kept = kernel.tightened(columns)
-    by_twin = tighten.tightened(columns, Meter(NO_LIMITS))
-    assert (list(kept), list(smaller.times.call), list(smaller.times.return_)) == by_twin
-
-
 def check_kernel(columns: RegisterColumns, expected: bool) -> None:
     """Every engine of the kernel gives the expected verdict: searches both ways, segments, zones, tightening."""
-    check_search(columns, expected, kernel.search)
+    for way in (SearchMethod.DEPTH, SearchMethod.BREADTH):
+        check(columns, kernel.search(columns, method=way), expected)
+    for patience in (1, STALL_CONFIGURATIONS):
+        check(columns, kernel.search(columns, stall_threshold=patience), expected)
     answer = kernel.zones(columns)
     if answer is not None:
         check(columns, answer, expected)
     smaller, kept = kernel.tightened(columns)
     answer = kernel.search(smaller)
     check(columns, replace(answer, order=[kept[number] for number in answer.order]), expected)
-
-
-def check_search(columns: RegisterColumns, expected: bool, search: Callable[..., SearchResult]) -> None:
-    """Each way to search gives the expected verdict."""
-    for way in (SearchMethod.DEPTH, SearchMethod.BREADTH):
-        check(columns, search(columns, method=way), expected)
-    for patience in (1, STALL_CONFIGURATIONS):
-        check(columns, search(columns, stall_threshold=patience), expected)
 
 
 def by_porcupine(columns: RegisterColumns) -> bool:
