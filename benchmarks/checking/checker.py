@@ -104,7 +104,7 @@ def main(
 
 def run(series: Series, limits: Limits, quick: bool, peer: Peer | None, folder: Path, results: Results) -> None:
     """Measure and print the rows of a series."""
-    ours = ["native"] if series.input_kind == "command" else [*OURS, RIVAL]
+    ours = [OURS] if series.input_kind == "command" else [OURS, RIVAL]
     contenders = [*ours, *(["peer"] if peer is not None else [])]
     xs = [x for x in series.histories if not quick or x <= series.quick]
     if xs:

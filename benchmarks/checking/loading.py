@@ -3,7 +3,7 @@
     python benchmarks/checking/loading.py [--operations 100000] [--rounds 3] [--peer CHECKOUT]
 
 A compare-and-set register history with five clients is read into operations and, except for logs, into columns, which
-are all that most checks need. Times are the CPU time of the best round. SPLITBRAIN_KERNEL=python disables native code.
+are all that most checks need. Times are the CPU time of the best round.
 
 `--peer` instead compares loading times with another checkout, in which `pip install -e .` has built the native code.
 The two versions alternate. The last row uses a short file, for which format detection dominates.
@@ -23,7 +23,6 @@ import click
 import msgspec
 
 from splitbrain.histories.formats.parsers import edn
-from splitbrain.histories.formats.rows import plain
 from splitbrain.histories.operation import Value
 from splitbrain.histories.store import load, save
 
@@ -67,16 +66,13 @@ def main(operations: int, rounds: int, peer: Path | None) -> None:
 def read(name: str, path: Path, lines: int, rounds: int) -> None:
     """Measure how fast the file is read."""
     row(f"read {name}", path, lines, *best(rounds, lambda: load(path).operations))
-    if plain.NATIVE and name != "jepsen-log":
+    if name != "jepsen-log":
         row("  into columns", path, lines, *best(rounds, lambda: load(path).columns))
 
 
 PROBE = """
 import sys, time
-from splitbrain.histories._native import NATIVE
 from splitbrain.histories.store import load
-if not NATIVE:
-    print("native code is not in use in", sys.path[1], file=sys.stderr)
 for path in sys.argv[1:]:
     times = []
     for _ in range(3):

@@ -5,7 +5,7 @@
 
 Generated histories are strictly serializable. Ten clients run transactions of one to four steps on ten active keys.
 
-By default, list-append histories are checked natively and in Python, and the interpreter's startup time is subtracted.
+By default, list-append histories are checked, and the interpreter's startup time is subtracted.
 A peer gets the same history as EDN. Its time includes its startup, which the smallest history shows.
 
 `--scans` compares three register histories instead: one without scans, one in which each transaction also scans the ten
@@ -15,7 +15,7 @@ keys, and one in which a quarter of the writes are also deletes.
 import os
 import shlex
 import sys
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from random import Random
 from tempfile import TemporaryDirectory
@@ -122,14 +122,12 @@ def main(transactions: str, files: Sequence[str], peer: str | None, scans: bool,
 def compare_checkers(sizes: Sequence[int], files: Sequence[str], peer: str | None, folder: Path, rounds: int) -> None:
     exit_codes = (0, 1) if files else (0,)  # A generated history is valid, so 1 is a crash or a wrong verdict.
     startup_seconds, _ = cost([sys.executable, "-c", "pass"], rounds)
-    checkers = ["native", "Python", "peer"] if peer else ["native", "Python"]
+    checkers = ["native", "peer"] if peer else ["native"]
     click.echo(f"{'history':24}" + "".join(f" {name:>9} {'GB':>5}" for name in checkers))
 
     def print_row(file: str, peer_file: str) -> None:
-        costs = []
-        for environment in ({}, {"SPLITBRAIN_KERNEL": "python"}):
-            seconds, gigabytes = cost([*CHECK, file], rounds, exit_codes, environment)
-            costs.append((seconds - startup_seconds, gigabytes))
+        seconds, gigabytes = cost([*CHECK, file], rounds, exit_codes)
+        costs = [(seconds - startup_seconds, gigabytes)]
         if peer:
             costs.append(cost([*shlex.split(peer), peer_file], 1, exit_codes))
         cells = "".join(f" {seconds:7.2f} s {gigabytes:5.2f}" for seconds, gigabytes in costs)
@@ -162,14 +160,12 @@ def compare_scans(size: int, folder: Path, rounds: int) -> None:
         click.echo(f"{size:9,} {name:24}{seconds:7.2f} s {seconds / baseline:5.1f}x {gigabytes:5.2f} GB")
 
 
-def cost(
-    command: Sequence[str], rounds: int, exit_codes: Sequence[int] = (0,), environment: Mapping[str, str] | None = None
-) -> tuple[float, float]:
+def cost(command: Sequence[str], rounds: int, exit_codes: Sequence[int] = (0,)) -> tuple[float, float]:
     """The CPU seconds and peak gigabytes of the fastest round. The command must return one of `exit_codes`."""
     silent = [(os.POSIX_SPAWN_OPEN, 1, os.devnull, os.O_WRONLY, 0)]
     costs = []
     for _ in range(rounds):
-        pid = os.posix_spawnp(command[0], list(command), {**os.environ, **(environment or {})}, file_actions=silent)
+        pid = os.posix_spawnp(command[0], list(command), os.environ, file_actions=silent)
         _, status, usage = os.wait4(pid, 0)
         exit_code = os.waitstatus_to_exitcode(status)
         if exit_code not in exit_codes:

@@ -13,6 +13,7 @@ namespace splitbrain {
 
 // A set of (position, state, mask, used) that rejects dominated entries. An entry dominates another if they differ only
 // in `used`, and none of its counts is higher (rule DOMINANCE). Without that rule, only duplicates are rejected.
+// Pending operations are optional, so every continuation of the dominated entry also continues the other one.
 //
 // `used` has a 16-bit count for each class of pending operations. An entry consists of 64-bit words:
 //

@@ -1,16 +1,23 @@
 // A breadth-first search of bounded width, for registers with few values and many timeouts.
 //
-// A restricted search keeps the `width` cheapest configurations, so it can find a linearization. A relaxed search
-// merges configurations instead. That only adds possibilities, so an empty frontier refutes the history.
+// For example, a register holds 1, `write 3` and `cas 1 3` time out, and a read returns 3. Either update explains the
+// read, and leaves the other for later. Each possibility is a configuration, and together they are the frontier. Such
+// choices multiply, so the search approximates, like the decision diagrams of combinatorial optimization:
 //
-// Timed-out updates with equal arguments form a class, and are only counted. Applying a write satisfies all open
-// writes, because they can be linearized just before it. They remain available until they are applied themselves.
+// - A restricted search keeps the `width` cheapest configurations. If one reaches the end, it is a linearization.
+// - A relaxed search keeps `width` configurations that differ only in the timed-out updates used, and merges further
+//   ones by taking the minimum of each count. That only adds possibilities, so an empty frontier refutes the history.
+//
+// Timed-out updates with equal arguments form a class, and are only counted. Each increments the counter of its class,
+// and shared counters such as "updates to 3". Merging the example forgets which update was used, but not that one was.
+//
+// Neither search tries the orders of writes that no operation reads. Applying a write satisfies all open writes,
+// because they can be linearized just before it. They remain available until they are applied themselves.
 //
 // An open operation is satisfied once it may return, and applied once its update has set the value. `layout.slot` gives
 // its bit in these masks. `columns.step(value, operation)` returns the next value, or -1 if that is illegal.
 //
-// An event is `n` for the call of operation n, or `~n` for its return. The Python equivalent is
-// linearizability/engines/python/frontier.py.
+// An event is `n` for the call of operation n, or `~n` for its return.
 #pragma once
 
 #include <algorithm>
@@ -168,7 +175,8 @@ private:
             queue_.pop();
             Configuration next = configuration_of(candidate);
             const bool is_finished = is_done(next);
-            // Keep a finished configuration. If the write is only satisfied, also go on to try applying it.
+            // Keep a finished configuration. A write that is only satisfied may return as it is, but is expanded too,
+            // because applying it here leaves a different value.
             if (is_finished || (candidate.operation < 0 && next.satisfied & bit)) {
                 Configuration survivor = next;
                 survivor.satisfied &= ~bit;

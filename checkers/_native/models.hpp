@@ -18,7 +18,7 @@
 
 namespace splitbrain {
 
-// The pruning rules of engines/python/configurations.py. Each can be disabled for comparison; none changes a verdict.
+// The pruning rules, which window.hpp proves. Each can be disabled for comparison; none changes a verdict.
 enum Rule : unsigned {
     greedy = 1,      // Linearize a read as soon as it is legal.
     symmetry = 2,    // Try only one of several identical operations.

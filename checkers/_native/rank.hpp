@@ -1,4 +1,5 @@
-// Converts timestamps to event positions.
+// Converts timestamps to event positions. For example, operations during [10, 30] and [30, 45] get the positions (0, 2)
+// and (1, 3).
 #pragma once
 
 #include <algorithm>

@@ -1,4 +1,4 @@
-// Splits a history into one columnar register per key. engines/registers.py has the Python equivalent.
+// Splits a history into one columnar register per key. engines/registers.py builds the lookup tables.
 #pragma once
 
 #include <vector>

@@ -278,6 +278,7 @@ private:
     }
 
     // Rewinds by a random, usually short distance, and randomizes the plans of the operations open there.
+    // A larger change can undo an older mistake, but discards more correct work.
     void plan_at_random() {
         const uint32_t max_distance = 1u << random_() % rewind_scales;
         rewind(std::max<int32_t>(0, position_ - 1 - static_cast<int32_t>(random_() % max_distance)));

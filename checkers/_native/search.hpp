@@ -1,6 +1,8 @@
-// The WGL search. Depth-first, repair and breadth-first strategies take turns, so it is never much slower than the best
-// of them. engines/python/wgl.py is the Python equivalent, and defines the terms.
+// The WGL (Wing, Gong and Lowe) search for an order of the operations that the model and real time both allow. For
+// example, if `write 1` and `write 2` overlap and a later read returns 1, the order 1, 2 is a dead end, and 2, 1
+// succeeds. window.hpp defines its states (configurations) and moves, and proves the pruning rules.
 //
+// Depth-first, repair and breadth-first strategies take turns, so the search is never much slower than the best one.
 // Work is measured in visited configurations. When the depth-first search stalls, two cheaper methods run: a check of
 // the segment around the stall may refute the history, and a local search (repair) may find a linearization.
 // The stall is at `depth_first_.deepest()`, the furthest event reached. `rules` is a bit mask of pruning rules, and

@@ -1,4 +1,5 @@
-// Extracts a segment of a history for a separate check.
+// Extracts a segment of a history for a separate check. When a search is stuck, a non-linearizable segment quickly
+// refutes the whole history. Without it, the search would have to try all orders of the earlier operations.
 #pragma once
 
 #include <algorithm>

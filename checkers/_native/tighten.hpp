@@ -13,6 +13,10 @@ namespace splitbrain {
 // First, omits each pending operation whose value no remaining operation can have read. Second, narrows intervals: a
 // value with only one possible writer was written before any of its readers returned, and read after that write was
 // called. etcd's robustness tests do the same using the write-ahead log; here the history is enough.
+// linearizability/prepare.py does it for any model.
+//
+// For example, a timed-out `write 5` is omitted if no operation can have seen 5. If it is the only write of 5, and a
+// read of 5 returns at position 9, the write gets that return too.
 //
 // A pending operation has an unknown outcome, and returns at `never`. An operation reads the value `expected`, and
 // writes the value `written`. `failed_cas` is a compare-and-set that returned false.

@@ -1,5 +1,4 @@
-// The search's current configuration, its open operations, and the pruning rules. engines/python/configurations.py
-// defines the terms and justifies each rule.
+// The states and moves of the linearizability search (search.hpp), and the rules that prune it.
 #pragma once
 
 #include <algorithm>
@@ -9,15 +8,28 @@
 
 namespace splitbrain {
 
-// Just-in-time linearization (Lowe, "Testing for linearizability", 2017). A configuration consists of a state, a mask
-// of the linearized open operations, and the number of pending operations used from each class. An operation owns its
-// mask slot only from its call to its return, so the mask is as wide as the concurrency.
+// The search goes through the events in order, and branches only at the return of an operation that is not yet
+// linearized, the target. For example, `write 1` and `write 2` are open (called, but not returned) when `read -> 2`
+// returns. `choices` offers the writes. Applying `write 2` makes the read legal, and leaves `write 1` for later. This
+// is just-in-time linearization (Lowe, "Testing for linearizability", Concurrency and Computation 2017).
 //
-// A pending operation has an unknown outcome, and identical ones form a class. `layout.slot` is `~c` for a member of
-// class c. The target is the operation that returns next. `model.step` returns the next state, or -1 if illegal.
+// A configuration consists of a state, a mask of the linearized open operations, and the number of pending operations
+// used from each class. An operation owns its mask slot only from its call to its return, so the mask is as wide as the
+// concurrency.
 //
-// `rules` is a bit mask of the enabled pruning rules. For each register value, `model.lookahead` tells where the
-// history last reads or writes it, and whether a pending operation does.
+// A pending operation has an unknown outcome. It never returns, and does not count as open. Identical ones form a
+// class, and `layout.slot` is `~c` for a member of class c. `model.step` returns the next state, or -1 if illegal.
+//
+// `rules` is a bit mask of the enabled pruning rules. No rule changes a verdict, and these functions say why:
+//
+//   GREEDY     `linearize_if_legal_read`
+//   SYMMETRY   `is_first_of_identical`
+//   DEAD       `linearize_dead_writes`
+//   LIVE       `loses_needed_value`
+//   DOMINANCE  `is_observable`, and `ConfigurationSet` in configurations.hpp
+//
+// For each register value, `model.lookahead` tells where the history last reads or writes it, and whether a pending
+// operation does. tests/helpers/kernel_mutants.py breaks each rule on purpose.
 template <class Model>
 class Window {
 public:
@@ -74,7 +86,8 @@ public:
         bits[layout.slot[operation] >> 6] &= ~(uint64_t{1} << (layout.slot[operation] & 63));
     }
 
-    // Rule GREEDY: linearize a read-only operation as soon as it is legal.
+    // Rule GREEDY: linearize a read-only operation as soon as it is legal. Waiting gains nothing: it changes no state,
+    // and all operations that returned before its call are already linearized.
     void linearize_if_legal_read(int32_t operation) {
         if (!(rules & greedy) || layout.slot[operation] < 0 || !model.is_read_only(operation)) return;
         if (model.step(state, operation) == state) linearize(operation);
@@ -182,7 +195,8 @@ private:
             {enables_target, operation == target ? -1 : layout.return_position[operation], operation});
     }
 
-    // Rule SYMMETRY: among identical operations, try only the one that returns first.
+    // Rule SYMMETRY: among identical operations, try only the one that returns first. An order that takes another one
+    // here stays legal if the two swap places: both are open, and the other one may be linearized at least as late.
     bool is_first_of_identical(size_t i) const {
         for (size_t j = 0; j < candidates_.size(); ++j) {
             const int32_t x = candidates_[i].operation, y = candidates_[j].operation;
@@ -216,6 +230,8 @@ private:
     }
 
     // Rule LIVE: whether the operation overwrites a value that must still be observed and cannot be restored.
+    // Every continuation then fails at that observer. The search thus stops before the event that really fails, so the
+    // rule must be off to find the shortest non-linearizable prefix.
     bool loses_needed_value(int32_t position, int32_t operation, int32_t next) const {
         if constexpr (Model::is_register) {
             if (next == state) return false;
@@ -237,6 +253,9 @@ private:
     }
 
     // Rule DEAD: before a blind write, linearize the open writes that only open reads can observe, with those reads.
+    // No open, pending or later compare-and-set expects the value of such a dead write. So in any order, it and its
+    // reads come last or are followed by a blind write, and no other operation notices if they move here. A failed
+    // compare-and-set could notice, so `apply` skips the rule in a history that has one.
     void linearize_dead_writes(int32_t position, int32_t write_operation) {
         if constexpr (Model::is_register) {
             const Register& columns = model.columns;

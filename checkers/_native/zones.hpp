@@ -1,15 +1,22 @@
 // Checks registers with uniquely written values, in linear time.
 //
+// For example, in the sequential history `write 1, write 2, read -> 1`, the register must hold 1 from the first write
+// until the read, but must hold 2 at some instant in between. Comparing such periods (zones) needs no search.
+//
 // This extends Gibbons & Korach, "Testing shared memories" (SIAM J. Comput. 1997), section 4, to successful
 // compare-and-sets. A block consists of a blind write (or the initial value), the chain of compare-and-sets that
-// follows it, and the reads of these values. Its internal order is forced.
+// follows it, and the reads of these values. No value is written again, so its internal order is forced, and no other
+// write can interrupt it: for example, `write 1, read -> 1, cas 1 3, read -> 3`.
 //
 // A block's zone is the interval between its first return and its last call. If the return comes first, the block is
 // forward: it holds the register throughout the zone. Otherwise it is backward, and needs only one instant in the zone.
 // The history is linearizable if and only if each block is internally consistent, no two forward blocks overlap, and no
 // backward block lies inside a forward one.
 //
-// A pending operation has an unknown outcome. `failed_cas` is a compare-and-set that returned false.
+// This gives only the verdict. counterexample/zone_conflicts.py lists the conflicts, and tolerates repeated values.
+//
+// A pending operation has an unknown outcome. `failed_cas` is a compare-and-set that returned false. Those are
+// inserted last, into the order of the blocks.
 #pragma once
 
 #include <algorithm>

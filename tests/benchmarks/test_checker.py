@@ -94,7 +94,7 @@ def test_benchmark_command_prints_timings_and_writes_a_plot(tmp_path: Path, monk
         checker.main, ["--quick", "--only", "length", "--peer", "cat {file}", "--plot", str(picture)]
     )
     assert invocation.exit_code == 0, invocation.output
-    assert invocation.output.count(" ms ") + invocation.output.count(" us ") == 4
+    assert invocation.output.count(" ms ") + invocation.output.count(" us ") == 3
     assert picture.read_text().startswith("<svg")
 
 
@@ -122,7 +122,7 @@ def test_targets_are_missed_without_a_figure() -> None:
 def test_ordinary_histories_are_linearizable(kind: str, tmp_path: Path) -> None:
     clients.write(clients.Load(kind, 600, keys=2, clients=4), 1, tmp_path / "h.jsonl")
     assert splitbrain.check(tmp_path / "h.jsonl").validity == "valid"
-    assert not kernel.NATIVE or read_natively((tmp_path / "h.jsonl").read_bytes(), "paired")
+    assert read_natively((tmp_path / "h.jsonl").read_bytes(), "paired")
 
 
 @pytest.mark.slow

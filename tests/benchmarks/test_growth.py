@@ -14,11 +14,8 @@ from splitbrain.bench.cli.check_output import details, report_page
 from splitbrain.checkers import transactions
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.consistency import levels
-from splitbrain.checkers.linearizability.engines import kernel
 from splitbrain.checkers.linearizability.partial_linearization import find
 from splitbrain.checkers.models import NAMES, Model
-
-pytestmark = pytest.mark.skipif(not kernel.NATIVE, reason="without native code, a search copies whole states")
 
 BY_NAME = {case.name: case for case in CASES}
 COLLECTIONS = ["set", "set, remove", "queue", "queue, drain", "unordered-queue", "stack", "priority-queue"]

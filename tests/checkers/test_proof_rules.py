@@ -42,8 +42,6 @@ def numbered(*operations: Operation) -> list[Operation]:
 
 def in_columns(convert: Callable[..., Any], model: Model, operations: Sequence[Operation], order: list[int]) -> bool:
     if convert is cell_columns:
-        if not kernel.NATIVE:
-            pytest.skip("only native code has cells")
         model, operations = KV, [replace(each, f={"write": "put", "read": "get"}[each.f]) for each in operations]
     return kernel.is_linearization(convert(model, operations), order)
 

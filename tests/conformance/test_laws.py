@@ -3,11 +3,6 @@
 The samples take every nth pair of a target and a profile. Each n is coprime to the number of profiles.
 """
 
-import os
-import subprocess
-import sys
-from pathlib import Path
-
 import pytest
 
 from . import laws
@@ -71,7 +66,7 @@ def test_a_sample_obeys_all_laws():
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("seed", range(2, 14))
+@pytest.mark.parametrize("seed", range(2, 15))
 def test_all_targets_and_profiles_obey_all_laws(seed):
     results = list(checks([seed]))
     assert_laws_hold(results)
@@ -96,23 +91,3 @@ def test_files_that_are_read_by_sampling_obey_the_laws(pattern):
     results = list(checks([0, 1], [SAMPLED_PROFILE], pattern=pattern))
     assert_laws_hold(results)
     assert_mostly_valid(results)
-
-
-@pytest.mark.sample
-@pytest.mark.parametrize("every", [29, long_case(1)])
-def test_verdicts_do_not_depend_on_native_code(every):
-    native = [check.title for check in checks([14], every=every)]
-    assert sweep_without_native_code("--first=14", f"--every={every}") == native
-
-
-@pytest.mark.long
-def test_long_histories_obey_the_laws_without_native_code():
-    assert sweep_without_native_code("--first=14", "--long")
-
-
-def sweep_without_native_code(*arguments):
-    command = [sys.executable, "-m", "conformance.sweep", "--list", *arguments]
-    environment = os.environ | {"SPLITBRAIN_KERNEL": "python"}
-    done = subprocess.run(command, cwd=Path(__file__).parents[1], env=environment, capture_output=True, text=True)
-    assert done.returncode == 0, done.stdout + done.stderr
-    return done.stdout.splitlines()

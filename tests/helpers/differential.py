@@ -6,8 +6,8 @@ prints, for each kind of history, how many there were, how many invalid, how lar
 disagreement. It exits with 1 if there is one: a verdict that differs, a witness or a piece of evidence that is none, or
 none at all. Of each ten histories
 
-* four are tiny ones of a register as columns, for each engine of the kernel, in native code and in Python;
-* one is a key of a history that native code judges in columns, against the engines in Python;
+* four are tiny ones of a register as columns, for each engine of the kernel;
+* one is a key of a history that native code judges in columns, against porcupine-py;
 * one is a longer one of a register, held against porcupine-py;
 * one is a small one of the models with an engine of their own, one of those that native code runs as programs, against
   their own steps, and one of models that are nothing but a step;
@@ -22,7 +22,7 @@ from collections.abc import Iterator
 
 import click
 from oracles import columnar_agreement, drained_queues, programmed, small, small_objects, step_models
-from oracles.agreement import by_porcupine, check_all
+from oracles.agreement import by_porcupine, check_kernel
 from oracles.random_columns import histories, is_linearizable, medium
 from oracles.small import UNLIMITED, Maker, makers
 
@@ -31,7 +31,6 @@ from splitbrain.checkers.linearizability import judge
 from splitbrain.checkers.linearizability.counterexample.confirm import is_counterexample
 from splitbrain.checkers.linearizability.engines import choose, kernel
 from splitbrain.checkers.linearizability.engines.columns import RegisterColumns, table_columns
-from splitbrain.checkers.linearizability.engines.python import wgl
 from splitbrain.checkers.linearizability.engines.search_result import SearchMethod
 from splitbrain.checkers.linearizability.prepare import relevant
 from splitbrain.checkers.linearizability.verify import is_linearization
@@ -47,7 +46,7 @@ Comparison = Iterator[tuple[bool, str]]
 
 
 def columns(count: int) -> Comparison:
-    """Registers as columns, through each engine of the kernel, native and in Python."""
+    """Registers as columns, through each engine of the kernel."""
     for each in histories("differential", count):
         yield _checked(each, is_linearizable(each))
 
@@ -60,7 +59,7 @@ def longer_columns(count: int) -> Comparison:
 
 def _checked(history: RegisterColumns, expected: bool) -> tuple[bool, str]:
     try:
-        check_all(history, expected)
+        check_kernel(history, expected)
     except AssertionError as error:
         return expected, f"expected {expected}: {error}"
     return expected, ""
@@ -93,12 +92,11 @@ def step_only(name: str, count: int) -> Comparison:
         expected = step_models.is_linearizable(model, operations)
         present = relevant(model, operations)
         mistake = ""
-        for engine in (kernel.search, wgl.search):
-            for way in (SearchMethod.DEPTH, SearchMethod.BREADTH):
-                answer = engine(table_columns(model, present), method=way)
-                order = [present[number].index for number in answer.order]
-                if answer.valid is not expected or (expected and not is_linearization(model, operations, order)):
-                    mistake = f"{engine.__module__} {way}: {operations}"
+        for way in (SearchMethod.DEPTH, SearchMethod.BREADTH):
+            answer = kernel.search(table_columns(model, present), method=way)
+            order = [present[number].index for number in answer.order]
+            if answer.valid is not expected or (expected and not is_linearization(model, operations, order)):
+                mistake = f"{way}: {operations}"
         yield expected, mistake
 
 
@@ -141,7 +139,6 @@ def disagreement(model: Model, maker: Maker, operations: list[Operation], sizes:
 
 def main(count: int) -> int:
     """Compare, print, and give the exit code."""
-    click.echo(f"native code: {'yes' if kernel.NATIVE else 'no'}")
     click.echo(f"{'histories of':26}{'number':>10}{'invalid':>9}{'largest evidence':>18}{'wrong':>7}")
     sizes = {name: Counter[int]() for name in small.MODELS}
     tenth = count // 10
@@ -153,7 +150,6 @@ def main(count: int) -> int:
                 f"in columns: {name}", columnar_agreement.compare_engines(name, tenth // len(columnar_agreement.NAMES))
             )
             for name in columnar_agreement.NAMES
-            if kernel.NATIVE
         ),
         *(_print_comparison(name, own_engine(name, tenth // len(OWN_ENGINE))) for name in OWN_ENGINE),
         *(

@@ -4,7 +4,7 @@ python tests/helpers/kernel_mutants.py [NAME...]
 
 Each mutant is a copy of the kernel with a few words changed, compiled and held against an oracle that tries every
 order. Prints what became of each, or of those whose name contains a NAME; exits with 1 if one went unnoticed. It needs
-a C++ compiler. tests/checkers/linearizability/test_kernel_rules.py does the same to the twin in Python.
+a C++ compiler.
 """
 
 import os
@@ -82,6 +82,9 @@ wanted: not by open ones (window.hpp)
 pending ones never used (window.hpp)
 - if (next < 0 || next == state) return false;
 + return false;
+only the most promising open one (window.hpp)
+- if (!(rules & symmetry) || is_first_of_identical(i))
++ if (i + 1 == candidates_.size())
 memory without the mask (configurations.hpp)
 - std::copy(mask, mask + mask_words_, candidate_.begin() + 1)
 + std::fill(candidate_.begin() + 1, candidate_.begin() + 1 + mask_words_, 0)
@@ -130,6 +133,9 @@ zones: a value written twice (zones.hpp)
 zones: values nobody wrote (zones.hpp)
 - if (observed && writer_[value] == no_operation
 + if (false && writer_[value] == no_operation
+zones: two compare-and-sets of a value (zones.hpp)
+- if (cas_from_[value] != no_operation ||
++ if (cas_from_[value] != no_operation) continue; if (
 zones: reads in any order (zones.hpp)
 - if (times_.ret[reader] < latest_call) return false;
 +
@@ -230,7 +236,6 @@ def is_noticed(mutant: Mutant | None, copy: Path, compiler: str) -> bool:
 
 def decide(kernel_file: str) -> int:
     """Hold the kernel against the oracle: 1 if it is wrong somewhere."""
-    assert kernel.NATIVE
     assert Path(str(_kernel.__file__)).samefile(kernel_file)
     for columns in histories("mutants", LONGER, medium):
         check_kernel(columns, by_porcupine(columns))

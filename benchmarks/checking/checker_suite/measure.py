@@ -15,7 +15,7 @@ from typing import Any, Final
 from .prepare import UNSUPPORTED_FORMAT
 from .rows import Row
 
-OURS: Final = ("native", "python")
+OURS: Final = "native"
 RIVAL: Final = "porcupine-py"
 
 POLL_SECONDS: Final = 0.02
@@ -75,7 +75,7 @@ def _environment() -> dict[str, str]:
 
 
 def measure(row: Row, contender: str, path: Path, limits: Limits) -> Cell:
-    """Measure a Splitbrain engine or porcupine-py. Raises ValueError for a wrong verdict."""
+    """Measure Splitbrain or porcupine-py. Raises ValueError for a wrong verdict."""
     request = {
         "contender": contender,
         "input_kind": row.series.input_kind,
@@ -83,16 +83,12 @@ def measure(row: Row, contender: str, path: Path, limits: Limits) -> Cell:
         "megabytes": limits.megabytes,
         "quick": limits.quick,
     }
-    environment = _environment()
-    environment.pop("SPLITBRAIN_KERNEL", None)
-    if contender == "python":
-        environment["SPLITBRAIN_KERNEL"] = "python"
     command = [sys.executable, "-m", "checker_suite.cell", json.dumps(request)]
     output_file, error_file = path.with_suffix(".out"), path.with_suffix(".error")
     with (
         output_file.open("w") as out,
         error_file.open("w") as err,
-        subprocess.Popen(command, env=environment, stdout=out, stderr=err) as cell,
+        subprocess.Popen(command, env=_environment(), stdout=out, stderr=err) as cell,
     ):
         was_killed = _watch(cell, output_file, limits)
     records: list[dict[str, Any]] = [json.loads(line) for line in _lines(output_file)]

@@ -9,7 +9,7 @@ from typing import Final
 from .rows import SERIES, Series
 from .targets import Results
 
-COLORS: Final = {"native": "#1668c7", "python": "#c2571a", "porcupine-py": "#6d6d6d", "peer": "#7a3fb0"}
+COLORS: Final = {"native": "#1668c7", "porcupine-py": "#6d6d6d", "peer": "#7a3fb0"}
 WIDTH, HEIGHT, LEFT, TOP, RIGHT, BOTTOM = 330, 220, 66, 44, 14, 40
 """The size and margins of a panel, in pixels."""
 PANELS_PER_ROW: Final = 3

@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from .measure import RIVAL, Cell
+from .measure import OURS, Cell
 
 type Results = Mapping[tuple[str, int, str], Cell]
 """Cells by series name, parameter value and contender."""
@@ -29,18 +29,18 @@ class Target:
         return figure is not None and (figure <= self.limit if self.at_most else figure >= self.limit)
 
 
-def _seconds(title: str, series: str, x: int, limit: float, contender: str = "native") -> Target:
-    key = series, x, contender
+def _seconds(title: str, series: str, x: int, limit: float) -> Target:
+    key = series, x, OURS
     return Target(title, (key,), lambda results: results[key].seconds, limit, "s")
 
 
 def _memory(title: str, series: str, x: int, limit: float) -> Target:
-    key = series, x, "native"
+    key = series, x, OURS
     return Target(title, (key,), lambda results: results[key].megabytes, limit, "MB")
 
 
-def _rate(title: str, series: str, x: int, limit: float, contender: str = "native") -> Target:
-    key = series, x, contender
+def _rate(title: str, series: str, x: int, limit: float) -> Target:
+    key = series, x, OURS
 
     def figure(results: Results) -> float | None:
         seconds = results[key].seconds
@@ -50,12 +50,7 @@ def _rate(title: str, series: str, x: int, limit: float, contender: str = "nativ
 
 
 def _ratio(
-    title: str,
-    over: tuple[str, int, str],
-    under: tuple[str, int, str],
-    limit: float,
-    size_ratio: float = 1,
-    at_most: bool = True,
+    title: str, over: tuple[str, int, str], under: tuple[str, int, str], limit: float, size_ratio: float = 1
 ) -> Target:
     """A target for the ratio of times per operation. `over` has `size_ratio` times as many operations as `under`."""
 
@@ -63,22 +58,12 @@ def _ratio(
         one, other = results[over].seconds, results[under].seconds
         return None if one is None or other is None else one / other / size_ratio
 
-    return Target(title, (over, under), figure, limit, "x", at_most)
-
-
-def _slowest(results: Results) -> float | None:
-    """Of all rows, the largest ratio of pure Python's time to porcupine-py's."""
-    ratios = []
-    for (series, x, contender), cell in results.items():
-        python = results.get((series, x, "python"))
-        if contender == RIVAL and cell.seconds is not None and python is not None:
-            ratios.append(float("inf") if python.seconds is None else python.seconds / cell.seconds)
-    return max(ratios, default=None)
+    return Target(title, (over, under), figure, limit, "x")
 
 
 def _container(model: str) -> Iterator[Target]:
-    short, long = ((f"container-{model}", size, "native") for size in (10_000, 100_000))
-    queue = "container-queue", 100_000, "native"
+    short, long = ((f"container-{model}", size, OURS) for size in (10_000, 100_000))
+    queue = "container-queue", 100_000, OURS
 
     def memory(results: Results) -> float | None:
         own, other = results[long].megabytes, results[queue].megabytes
@@ -94,17 +79,15 @@ TARGETS: Final = (
     _rate("unique values, unsorted timestamps", "times", 1_000_000, 2e6),
     _seconds("unique values, 10M operations on one key", "length", 10_000_000, 8),
     _memory("  the whole process", "length", 10_000_000, 2_000),
-    _ratio(
-        "  time per operation, 10M over 10k", ("length", 10_000_000, "native"), ("length", 10_000, "native"), 2, 1_000
-    ),
-    _ratio("unique values, 30 crashed writes over none", ("crashed", 30, "native"), ("crashed", 0, "native"), 2),
+    _ratio("  time per operation, 10M over 10k", ("length", 10_000_000, OURS), ("length", 10_000, OURS), 2, 1_000),
+    _ratio("unique values, 30 crashed writes over none", ("crashed", 30, OURS), ("crashed", 0, OURS), 2),
     _seconds("five values, compare-and-set, 10 clients, 1M", "five-length", 1_000_000, 1.5),
     _seconds("five values, compare-and-set, 20 clients, 100k", "five-20", 100_000, 1),
     _seconds("five values, compare-and-set, 50 clients, 10k", "five-clients", 50, 60),
-    _ratio("stale read at 98 %, unique, over valid", ("stale", 1, "native"), ("stale", 0, "native"), 3),
-    _ratio("  with counterexample", ("stale-evidence", 1, "native"), ("stale-evidence", 0, "native"), 3),
-    _ratio("stale read at 98 %, five values, over valid", ("five-stale", 1, "native"), ("five-stale", 0, "native"), 3),
-    _ratio("  with counterexample", ("five-stale-evidence", 1, "native"), ("five-stale-evidence", 0, "native"), 3),
+    _ratio("stale read at 98 %, unique, over valid", ("stale", 1, OURS), ("stale", 0, OURS), 3),
+    _ratio("  with counterexample", ("stale-evidence", 1, OURS), ("stale-evidence", 0, OURS), 3),
+    _ratio("stale read at 98 %, five values, over valid", ("five-stale", 1, OURS), ("five-stale", 0, OURS), 3),
+    _ratio("  with counterexample", ("five-stale-evidence", 1, OURS), ("five-stale-evidence", 0, OURS), 3),
     _seconds("30 crashed writes, stale read, 5 clients, 3k", "crashed-evidence", 30, 1),
     _seconds("  five values, compare-and-set", "five-crashed-evidence", 30, 1),
     _seconds("append strings, one key, 20 clients, 10k", "strings", 10_000, 0.5),
@@ -112,22 +95,6 @@ TARGETS: Final = (
     *_container("priority-queue"),
     _seconds("JSON Lines to verdict, 1M over 1,000 keys", "file", 1_000_000, 4),
     _memory("  the whole process", "file", 1_000_000, 1_500),
-    _rate("pure Python: unique values", "length", 100_000, 5e5, "python"),
-    _ratio(
-        "  vs. porcupine-py: unique, 10 clients, 10k",
-        ("length", 10_000, RIVAL),
-        ("length", 10_000, "python"),
-        100,
-        at_most=False,
-    ),
-    _ratio(
-        "  vs. porcupine-py: five values, 10 clients, 10k",
-        ("five-length", 10_000, RIVAL),
-        ("five-length", 10_000, "python"),
-        5,
-        at_most=False,
-    ),
-    Target("  Python over porcupine-py, worst row", (), _slowest, 2, "x"),
 )
 
 
@@ -135,6 +102,4 @@ def evaluate(results: Results) -> Iterator[tuple[Target, float | None]]:
     """Yield each target whose cells were measured, with its figure."""
     for target in TARGETS:
         if all(key in results for key in target.needs):
-            figure = target.figure(results)
-            if target.needs or figure is not None:  # A target without `needs` covers all cells.
-                yield target, figure
+            yield target, target.figure(results)

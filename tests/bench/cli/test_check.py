@@ -10,10 +10,8 @@ from cli_runner import Command
 
 from splitbrain.bench.cli import terminal
 from splitbrain.bench.exit_codes import BAD_INPUT
-from splitbrain.checkers.linearizability.engines import kernel
 from splitbrain.reports.terminal.line import STYLES, Line
 
-NATIVE = "native" if kernel.NATIVE else "not native"
 OURS = """{"format":"splitbrain","version":1}
 {"type":"invoke","operation":0,"process":0,"f":"write","key":"x","input":1,"time":1}
 {"type":"ok","operation":0,"process":0,"time":2}
@@ -182,8 +180,8 @@ def test_the_last_matching_pattern_wins(cli: Command) -> None:
 @pytest.mark.parametrize(
     ("engine", "decided"),
     [
-        ("zones", f"engine zones, {NATIVE}"),
-        ("search", f"engine search, {NATIVE}"),
+        ("zones", "engine zones, native"),
+        ("search", "engine search, native"),
         ("porcupine", "engine porcupine, not native"),
     ],
 )
@@ -213,15 +211,15 @@ def test_json_reports_the_engine_of_each_key(cli: Command) -> None:
     assert result.exit_code == 0
     found = json.loads(result.stdout)
     assert (found["grade"], found["model"], found["operations"]) == ("valid", "register", 2)
-    assert found["engines"] == {"zones": {"keys": 1, "native": kernel.NATIVE}}
+    assert found["engines"] == {"zones": {"keys": 1, "native": True}}
     assert [(each["key"], each["engine"], each["native"]) for each in found["details"]["by_key"]] == [
-        ("x", "zones", kernel.NATIVE)
+        ("x", "zones", True)
     ]
 
 
 def test_the_report_names_the_engine(cli: Command) -> None:
     assert cli("check", write("h.jsonl", OURS), "--report", "page.html").exit_code == 0
-    assert f"engine zones, {NATIVE}" in Path("page.html").read_text()
+    assert "engine zones, native" in Path("page.html").read_text()
 
 
 def test_help_states_the_default_budgets(cli: Command) -> None:

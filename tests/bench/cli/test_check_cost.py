@@ -15,12 +15,11 @@ from cli_runner import Command
 import splitbrain
 from splitbrain.checkers.consistency.grading import MAX_OPERATIONS
 from splitbrain.checkers.linearizability import key_checks
-from splitbrain.checkers.linearizability.engines import kernel
 from splitbrain.histories import general_reader
 from splitbrain.histories.columns import Columns
 from splitbrain.histories.operation import Operation
 
-pytestmark = [pytest.mark.slow, pytest.mark.skipif(not kernel.NATIVE, reason="the Python engines need objects")]
+pytestmark = pytest.mark.slow
 
 LENGTH = MAX_OPERATIONS + 1
 """In a shorter history, the search for a sequential order uses all operations."""

@@ -21,7 +21,6 @@ from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.bench.definition.catalogue import system
 from splitbrain.bench.exit_codes import BAD_INPUT, OWN_ERROR
 from splitbrain.bench.storage.run_directory import read_recorded, read_results
-from splitbrain.checkers.linearizability.engines import kernel
 from splitbrain.reports.model.record import RunRecord
 
 HERE = Path(__file__).parent
@@ -56,7 +55,6 @@ def history(name: str, text: str) -> Path:
     return path
 
 
-NATIVE = "native" if kernel.NATIVE else "not native"
 VALID, INVALID = STALE_READ, STALE_READ.replace('"output":1', '"output":null')
 
 
@@ -73,7 +71,7 @@ def test_valid_history_exits_0(cli: Command) -> None:
     result = cli("check", history("h.jsonl", VALID))
     assert result.exit_code == 0
     assert result.stdout.splitlines() == [
-        f"VALID    h.jsonl  2 operations on 1 key linearizable (model register; engine zones, {NATIVE})"
+        "VALID    h.jsonl  2 operations on 1 key linearizable (model register; engine zones, native)"
     ]
 
 

@@ -6,8 +6,6 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.checkers.linearizability.engines import kernel
-
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("in_tmp_path")]
 
 LIST_MODULES = """
@@ -84,11 +82,9 @@ def test_a_valid_file_of_pairs_loads_no_other_notation() -> None:
     Path("h.jsonl").write_text(PAIRS)
     loaded = modules_loaded_by("check h.jsonl")
     assert "histories.formats.excerpts" not in loaded
-    if kernel.NATIVE:
-        assert not loaded & {*UNUSED_BY_CHECK, "histories.formats.parsers.edn"}
+    assert not loaded & {*UNUSED_BY_CHECK, "histories.formats.parsers.edn"}
 
 
-@pytest.mark.skipif(not kernel.NATIVE, reason="needs the native readers")
 @pytest.mark.parametrize("text", [OWN_FORMAT, PAIRS], ids=["splitbrain", "paired"])
 def test_an_invalid_file_is_not_read_again_for_its_line_number(text: str) -> None:
     Path("h.jsonl").write_text(text.replace('"output":1', '"output":2').replace('"out": 3', '"out": 4'))

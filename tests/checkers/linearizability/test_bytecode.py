@@ -19,8 +19,6 @@ from splitbrain.checkers.models import by_name, counter
 from splitbrain.checkers.models.model import ANY, State, Step
 from splitbrain.histories.operation import Operation
 
-pytestmark = pytest.mark.skipif(not kernel.NATIVE, reason="native code only")
-
 
 @pytest.mark.slow_except("counter")
 @pytest.mark.parametrize("name", KINDS)

@@ -16,8 +16,6 @@ from splitbrain.histories.columns import Columns
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
-pytestmark = pytest.mark.skipif(not kernel.NATIVE, reason="native code only")
-
 
 def sequential_history(*steps: tuple[str, Value, Value]) -> History:
     return History(

@@ -1,6 +1,5 @@
 """Models that are nothing but a `step`, nondeterministic ones among them, through the kernel's table."""
 
-from collections.abc import Callable
 from dataclasses import replace
 
 import pytest
@@ -11,7 +10,6 @@ from splitbrain.checkers.linearizability.engines import choose, kernel, zones_an
 from splitbrain.checkers.linearizability.engines.columns import TableColumns, TooManyStatesError, table_columns
 from splitbrain.checkers.linearizability.engines.meter import Limits, StopReason
 from splitbrain.checkers.linearizability.engines.porcupine_engine import search
-from splitbrain.checkers.linearizability.engines.python import wgl
 from splitbrain.checkers.linearizability.engines.search_result import ALL_RULES, PruningRule, SearchMethod
 from splitbrain.checkers.linearizability.prepare import relevant
 from splitbrain.checkers.linearizability.verify import is_linearization
@@ -34,14 +32,13 @@ def test_tables_give_the_verdicts_of_the_oracle(name: str, hint: bool, share: fl
     for operations in histories(name, round(500 * share), 7):
         expected = is_linearizable(model, operations)
         present = relevant(model, operations)
-        for engine in kernel.search, wgl.search:
-            for way in SearchMethod.DEPTH, SearchMethod.BREADTH:
-                columns = table_columns(model, present)
-                for rules in ALL_RULES, ALL_RULES & ~PruningRule.GREEDY:
-                    answer = engine(columns, rules=rules, method=way)
-                    assert answer.valid is expected, (operations, answer)
-                    order = [present[number].index for number in answer.order]
-                    assert not expected or is_linearization(model, operations, order)
+        for way in SearchMethod.DEPTH, SearchMethod.BREADTH:
+            columns = table_columns(model, present)
+            for rules in ALL_RULES, ALL_RULES & ~PruningRule.GREEDY:
+                answer = kernel.search(columns, rules=rules, method=way)
+                assert answer.valid is expected, (operations, answer)
+                order = [present[number].index for number in answer.order]
+                assert not expected or is_linearization(model, operations, order)
         seen[expected] += 1
     assert min(seen.values()) > (40 if share == 1 else 0)
 
@@ -77,22 +74,20 @@ def test_too_many_states_fall_back_to_porcupine(monkeypatch: pytest.MonkeyPatch)
     assert used == {"search", "porcupine"}
 
 
-@pytest.mark.parametrize("engine", [kernel.search, wgl.search])
-def test_a_table_that_overflows_says_so(engine: Callable[[TableColumns], object]) -> None:
+def test_a_table_that_overflows_says_so() -> None:
     model = model_of("queue")
     operations = next(each for each in histories("queue", 100, 30) if sum(one.f == "put" for one in each) > 10)
     with pytest.raises(TooManyStatesError):
-        engine(table_columns(model, operations, states=3))
+        kernel.search(table_columns(model, operations, states=3))
 
 
-@pytest.mark.parametrize("engine", [kernel.search, wgl.search])
-def test_model_exceptions_propagate(engine: Callable[[TableColumns], object]) -> None:
+def test_model_exceptions_propagate() -> None:
     def broken(state: State, operation: Operation) -> tuple[Step, ...]:
         raise ZeroDivisionError
 
     (operations,) = histories("counter", 1, 7)
     with pytest.raises(ZeroDivisionError):
-        engine(table_columns(Model("broken", frozenset({"get", "put"}), 0, broken), operations))
+        kernel.search(table_columns(Model("broken", frozenset({"get", "put"}), 0, broken), operations))
 
 
 def test_states_that_are_large_use_up_the_memory() -> None:

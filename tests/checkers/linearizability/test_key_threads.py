@@ -25,7 +25,7 @@ from splitbrain.histories import general_reader
 from splitbrain.histories.history import History
 from splitbrain.support import threads
 
-pytestmark = [pytest.mark.slow, pytest.mark.skipif(not kernel.NATIVE, reason="there is no native code here")]
+pytestmark = pytest.mark.slow
 
 KEYS = 60
 MODELS = {"kv": "kv", "unique": "register", "cas": "cas-register"}

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from splitbrain.checkers.anomaly_names import anomaly_name
 from splitbrain.checkers.checker import Budget
-from splitbrain.checkers.linearizability import linearizable
+from splitbrain.checkers.linearizability import columnar_pass, linearizable
 from splitbrain.checkers.linearizability.counterexample.confirm import is_counterexample
 from splitbrain.checkers.linearizability.engines import choose, kernel
 from splitbrain.checkers.linearizability.engines.columns import RegisterColumns
@@ -224,7 +224,7 @@ def test_an_invalid_order_from_an_engine_is_rejected(monkeypatch: pytest.MonkeyP
     def wrong(columns: RegisterColumns, _limits: Limits) -> SearchResult:
         return SearchResult(True, order=tuple(reversed(range(len(columns.kind)))))
 
-    monkeypatch.setattr(kernel, "NATIVE", False)  # Native code calls its engines and its verifier by itself.
+    monkeypatch.setattr(columnar_pass, "is_register", lambda _: False)  # That pass does not call `kernel.zones`.
     monkeypatch.setattr(kernel, "zones", wrong)
     verdict = check("register", history(("write", 1, None, 0, 1), ("read", None, 1, 2, 3)))
     assert verdict.validity is Validity.UNKNOWN
@@ -335,7 +335,7 @@ def test_invalid_keys_are_listed_first_among_many() -> None:
     assert isinstance(listed, list)
     assert len(listed) == 1_000
     assert (listed[0]["key"], listed[0]["validity"]) == ("k500", "invalid")
-    assert verdict.details["engines"] == {"zones": {"keys": 1_100, "native": kernel.NATIVE}}
+    assert verdict.details["engines"] == {"zones": {"keys": 1_100, "native": True}}
 
 
 @pytest.mark.parametrize("engine", ["search", "porcupine"])

@@ -8,7 +8,6 @@ from oracles.small import Maker
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability import columnar_pass, linearizable
-from splitbrain.checkers.linearizability.engines import kernel
 from splitbrain.checkers.linearizability.engines.columns import register_columns
 from splitbrain.checkers.linearizability.engines.meter import LimitReachedError, Limits
 from splitbrain.checkers.linearizability.engines.registers import registers
@@ -66,14 +65,7 @@ def _merged(parts: list[list[Operation]], source: random.Random) -> History:
     return History(tuple(operations))
 
 
-@pytest.fixture(params=[True, False], ids=["native", "python"], autouse=True)
-def _with_and_without_native_code(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
-    if request.param and not kernel.NATIVE:
-        pytest.skip("there is no native code here")
-    monkeypatch.setattr(kernel, "NATIVE", request.param)
-
-
-@pytest.mark.slow_except("python-cas-register")
+@pytest.mark.slow_except("cas-register")
 @pytest.mark.parametrize("model", ["register", "cas-register", "cas-register:1"])
 def test_register_columns_match_the_operations(model: str) -> None:
     for seed in range(500):
@@ -81,11 +73,12 @@ def test_register_columns_match_the_operations(model: str) -> None:
         judged_by = by_name(model)
         found = registers(judged_by, Columns.of(history.operations))
         if not history.columns.functions <= judged_by.functions:
-            assert found == ()
+            assert found is None
             continue
-        assert [each.key for each in found] == list(history.by_key())
-        for each in found:
-            operations = history.by_key()[each.key]
+        assert found.keys == list(history.by_key())
+        for index, (key, operations) in enumerate(history.by_key().items()):
+            each = found[index]
+            assert each.key == key
             present = relevant(judged_by, operations)
             assert each.operations == len(operations)
             assert list(each.rows) == [operation.index for operation in present]
@@ -111,14 +104,14 @@ def test_unsupported_histories_skip_the_fast_path() -> None:
         return Columns.of([done])
 
     cas_register = by_name("cas-register")
-    assert len(registers(cas_register, history("cas", (1, 2), True))) == 1
-    assert registers(cas_register, history("cas", 1, True)) == ()
-    assert registers(cas_register, history("cas", (1, 2, 3), True)) == ()
-    assert registers(cas_register, history("cas", (1, 2), 1)) == ()
-    assert registers(cas_register, history("append", 1, None)) == ()
-    assert registers(kv(), history("get", None, "")) == ()
-    assert registers(by_name("cas-register0"), history("read", None, None)) == ()
-    assert not registers(cas_register, Columns.of([]))
+    assert len(registers(cas_register, history("cas", (1, 2), True)).keys) == 1
+    assert registers(cas_register, history("cas", 1, True)) is None
+    assert registers(cas_register, history("cas", (1, 2, 3), True)) is None
+    assert registers(cas_register, history("cas", (1, 2), 1)) is None
+    assert registers(cas_register, history("append", 1, None)) is None
+    assert registers(kv(), history("get", None, "")) is None
+    assert registers(by_name("cas-register0"), history("read", None, None)) is None
+    assert not registers(cas_register, Columns.of([])).keys
 
 
 def test_column_conversion_stops_at_its_limit() -> None:

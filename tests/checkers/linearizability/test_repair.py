@@ -1,7 +1,6 @@
-"""The search by repair finds linearizations, in native code and in Python, and never one that is none."""
+"""The search by repair finds linearizations, and never one that is none."""
 
 import random
-from collections.abc import Callable
 
 import pytest
 from oracles.agreement import is_linearization
@@ -10,10 +9,7 @@ from oracles.random_columns import Shape, histories, is_linearizable, medium, ra
 from splitbrain.checkers.linearizability.engines import kernel
 from splitbrain.checkers.linearizability.engines.columns import RegisterColumns
 from splitbrain.checkers.linearizability.engines.meter import Limits
-from splitbrain.checkers.linearizability.engines.python import wgl
-from splitbrain.checkers.linearizability.engines.search_result import SearchMethod, SearchResult
-
-SEARCHES = (kernel.search, wgl.search)
+from splitbrain.checkers.linearizability.engines.search_result import SearchMethod
 
 
 def state_limit(configurations: int) -> Limits:
@@ -21,11 +17,10 @@ def state_limit(configurations: int) -> Limits:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("search", SEARCHES)
-def test_repair_linearizes_almost_all_small_valid_histories(search: Callable[..., SearchResult]) -> None:
+def test_repair_linearizes_almost_all_small_valid_histories() -> None:
     found = possible = 0
     for columns in histories("repair", 400):
-        answer = search(columns, state_limit(500), method=SearchMethod.REPAIR)
+        answer = kernel.search(columns, state_limit(500), method=SearchMethod.REPAIR)
         assert answer.valid in (True, None)
         if answer.valid:
             assert is_linearization(columns, answer.order)
@@ -59,10 +54,9 @@ def test_crashed_operations_are_taken_where_they_help() -> None:
 
 def test_an_impossible_history_uses_up_its_limit() -> None:
     wrong = next(each for each in histories("impossible", 100, medium) if kernel.search(each).valid is False)
-    for search in SEARCHES:
-        answer = search(wrong, state_limit(1_000), method=SearchMethod.REPAIR)
-        assert answer.valid is None
-        assert answer.configurations >= 1_000
+    answer = kernel.search(wrong, state_limit(1_000), method=SearchMethod.REPAIR)
+    assert answer.valid is None
+    assert answer.configurations >= 1_000
 
 
 def test_segment_method_cannot_run_alone() -> None:

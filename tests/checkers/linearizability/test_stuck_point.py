@@ -64,15 +64,13 @@ def test_the_wrong_operation_is_named_with_its_possible_states(size: int, wrong:
         assert smallest([verdict]) is None
 
 
-@pytest.mark.parametrize("native", sorted({False, kernel.NATIVE}))
-def test_the_whole_history_is_searched_once(native: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_whole_history_is_searched_once(monkeypatch: pytest.MonkeyPatch) -> None:
     sizes, search = [], kernel.search
 
     def counting(columns: Any, *rest: Any) -> Any:
         sizes.append(len(columns.times))
         return search(columns, *rest)
 
-    monkeypatch.setattr(kernel, "NATIVE", native)
     monkeypatch.setattr(kernel, "search", counting)
     assert verdict_of(account_operations(600, 550)).evidence[0].culprit == 550
     assert [size for size in sizes if size > 200] == [600]

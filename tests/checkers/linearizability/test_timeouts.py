@@ -71,34 +71,26 @@ def assert_agreement(columns: RegisterColumns, expected: bool | None) -> None:
             assert not result.valid or kernel.is_linearization(columns, result.order), columns
 
 
-@pytest.fixture(params=["native", "python"])
-def scale(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> float:
-    """Selects an implementation, and returns the share of the histories that it gets."""
-    monkeypatch.setattr(kernel, "NATIVE", kernel.NATIVE and request.param == "native")
-    return 1 if kernel.NATIVE else 0.05
-
-
 @pytest.mark.sample
 @pytest.mark.parametrize("count", [2_000, pytest.param(100_000, marks=[pytest.mark.slow, pytest.mark.long])])
-def test_small_histories_agree_with_brute_force(count: int, scale: float) -> None:
+def test_small_histories_agree_with_brute_force(count: int) -> None:
     verdicts = Counter[bool]()
-    for seed in range(round(count * scale)):
+    for seed in range(count):
         columns = register(seed, size=8 + seed % 7, values=2 + seed % 3, clients=1 + seed % 4, timed_out=0.4, stale=0.8)
         expected = brute_force(columns)
         assert_agreement(columns, expected)
         verdicts[expected] += 1
-    assert min(verdicts[True], verdicts[False]) > count * scale / 10
+    assert min(verdicts[True], verdicts[False]) > count / 10
 
 
-def test_longer_histories_agree_with_the_general_search(share: float, scale: float) -> None:
+def test_longer_histories_agree_with_the_general_search(share: float) -> None:
     """Only longer histories make the relaxed search merge often."""
-    for seed in range(round(2_000 * share * scale)):
+    for seed in range(round(2_000 * share)):
         columns = register(seed, size=70, values=3 + seed % 3, clients=2 + seed % 4, timed_out=0.25, stale=0.3)
         assert_agreement(columns, kernel.search(columns).valid)
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(not kernel.NATIVE, reason="too slow without native code")
 def test_counting_decides_histories_on_which_the_general_search_stalls() -> None:
     recorded = (History.from_records(stale_replica.history(Random(seed), 12, 0.04)) for seed in range(6))
     histories = [register_columns(by_name("cas-register"), each.operations) for each in recorded]
