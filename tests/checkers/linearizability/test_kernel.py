@@ -49,6 +49,7 @@ def test_medium_histories_agree_with_porcupine(share: float) -> None:
     assert min(seen.values()) > 400 * share
 
 
+@pytest.mark.slow
 def test_segment_search_finds_violations() -> None:
     found = 0
     for columns in histories("stuck", 1_000, medium):
@@ -196,12 +197,11 @@ def test_the_shortest_prefix_that_fails_and_the_states_before() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.long
 def test_open_and_crashed_operations_may_exceed_the_word_size() -> None:
     wide = Shape(size=400, values=0, clients=150, crash=0.5, wrong=0, unique=True, cas=False, ties=False)
     decided = {True: 0, False: 0}
     for wrong in (0, 0.01):
-        for columns in histories(f"wide {wrong}", 4, lambda _, wrong=wrong: replace(wide, wrong=wrong)):
+        for columns in histories(f"wide {wrong}", 8, lambda _, wrong=wrong: replace(wide, wrong=wrong)):
             ends = columns.times.return_
             changes = (-1 if event < 0 else int(ends[event] != NEVER) for event in ordered_events(columns.times))
             assert max(accumulate(changes)) > 64
