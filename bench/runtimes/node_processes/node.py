@@ -1,21 +1,13 @@
 """Runs a Python node on an event loop: implements its handlers, timers, storage and links in real time.
 
-A handler performs no I/O. It leaves requests in the `Host`, which holds the node's state. For example, a follower
-receives a log entry, stores and syncs it, and replies:
+../nodes/interpreter.py decides when a handler's outputs take effect. This module carries them out with sockets, asyncio
+timers and `fdatasync`. If a fault waits for an event, `on_trigger` blocks until the node may continue.
 
-1. `deliver` calls the handler. That appends the reply to `host.outputs`, and requests the sync by setting `host.mark`.
-   A *mark* is a position in the disk's sequence of writes.
-2. `_finish_handler` holds the reply back, and starts the sync.
-3. `_synced` passes the reply to `_release`, which sends it.
-
-A fault may be waiting for any of these events. `_fire` then calls `on_trigger`, which blocks until the node may
-continue. Servers run in separate processes (host.py), and clients in Splitbrain's process.
+Servers run in separate processes (host.py), and clients in Splitbrain's process.
 """
 
 import asyncio
 import socket
-import traceback
-from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple, Protocol
@@ -27,12 +19,13 @@ from splitbrain.nemesis.cluster.state import PRIMARY_ROLES
 from splitbrain.nemesis.fault import Effect, Fault, TriggerEvent
 from splitbrain.support.units import SECOND
 from splitbrain.systems.codec import Codec
-from splitbrain.systems.node import ClientNode, Message
+from splitbrain.systems.node import Message
 from splitbrain.systems.storage import Disk
 
 from ..crashes.crash import handler_error
 from ..nodes.clock import MonotonicClock
 from ..nodes.host import SEND, SET_TIMER, Handler, Host, Outputs
+from ..nodes.interpreter import Interpreter, type_of
 from ..nodes.links import Link, Parcel
 from ..processes.networks.framing import MESSAGE_LIMIT_BYTES, Incoming, Outgoing, SocketAddress, new_socket
 from ..processes.networks.valve import PACING_DURATION_NS
@@ -46,19 +39,6 @@ class Watched(NamedTuple):
     type: str  # See `type_of`. "" matches any type.
     after: int  # Events before this time do not count.
     nodes: str
-
-
-@dataclass(slots=True)
-class HeldOutputs:
-    """Outputs that wait for all earlier outputs and, unless `mark` is None, for a sync up to that mark.
-
-    They are released in handler order, because a later handler's response may reveal an earlier handler's write before
-    it is durable.
-    """
-
-    mark: int | None
-    outputs: Outputs
-    event: object
 
 
 class Transport(Protocol):
@@ -78,7 +58,7 @@ class LinkGuarantees:
     reliable: bool
 
 
-class LocalNode:
+class LocalNode(Interpreter):
     """One node. `on_error` receives a handler's error.
 
     `on_completion` receives the result of a client's operation, and the sender of the message that completed it, if
@@ -99,7 +79,7 @@ class LocalNode:
         after_handler: Callable[[], None] = lambda: None,
     ) -> None:
         self.host = host
-        self.watched: tuple[Watched, ...] = ()
+        self._watched: tuple[Watched, ...] = ()
         self._codec = codec
         self._guarantees = links
         self._clock = clock
@@ -107,7 +87,7 @@ class LocalNode:
         self._on_trigger = on_trigger
         self._on_error = on_error
         self._on_completion = on_completion
-        self._after_handler = after_handler
+        self._on_handler_end = after_handler
         self._sender = ""
         # Both by peer name. A `Link` holds one direction's faults, and a `Transport` carries the bytes.
         self._incoming: dict[str, Link] = {}
@@ -118,7 +98,6 @@ class LocalNode:
         self._secret = b""
         self._timers: dict[int, tuple[asyncio.TimerHandle, str, int]] = {}
         """The handle, name and due time of each timer, by its *ticket*: an id that is new each time a timer is set."""
-        self._held: deque[HeldOutputs] = deque()
         self._syncing = False
         self._sequence = 0  # Numbers the messages that are sent on faulty links.
         self._effects: dict[int, Effect] = {}
@@ -152,15 +131,10 @@ class LocalNode:
 
     def start(self) -> None:
         """Boot the node in its next epoch, with fresh memory. Results of earlier operations are dropped."""
-        host = self.host
-        host.stop()
-        host.open = None  # The number of a client's pending operation.
-        self._held.clear()
+        self.host.stop()
+        self.host.open = None  # The number of a client's pending operation.
         self._syncing = False
-        parts = host.boot()  # The node itself (path "") and its nested nodes.
-        for part in parts:
-            self._handle(type(part.instance).start, part.instance, part.context)
-        self._finish_handler("start")
+        self._boot(self.host)
 
     def restart_empty(self) -> None:
         """Reboot a client with an empty disk."""
@@ -169,14 +143,7 @@ class LocalNode:
 
     def invoke(self, op: Invocation) -> None:
         """Start an operation on a client."""
-        host = self.host
-        host.open = op.operation
-        node = host.node
-        assert isinstance(node, ClientNode)
-        if op.operation >= 0:  # Administrative operations have negative numbers, and trigger no faults.
-            self._fire("invoke", op.f)
-        self._handle(type(node).on_invoke, node, host.parts[""].context, op)
-        self._finish_handler(op)
+        self._invoke(self.host, op)
 
     def close(self) -> None:
         """Stop, and close all connections."""
@@ -234,11 +201,11 @@ class LocalNode:
 
     def watch(self, watched: Sequence[Watched]) -> None:
         """Replace the set of trigger events to report."""
-        watched_roles_before = any(trigger.event == "role" for trigger in self.watched)
+        triggers = {trigger.event for trigger in watched}
         # `host.role` may be stale, and only a change from now on must fire the trigger.
-        if not watched_roles_before and any(trigger.event == "role" for trigger in watched):
+        if "role" in triggers and "role" not in self._triggers:
             self.host.role = self.host.believes() if self.host.up else ""
-        self.watched = tuple(watched)
+        self._watched, self._triggers = tuple(watched), triggers
 
     def drift(self, gain: int) -> None:
         """Have the node's clock, and its timers, run faster by parts per billion from now on."""
@@ -270,8 +237,7 @@ class LocalNode:
             if link.cuts:
                 link.drop((0, message, path, 0))  # Only counts it, so the sequence number and send time are unused.
                 return
-            if self.watched:
-                self._fire("deliver", type(message).__name__)
+            self._fire("deliver", message, host)
             part = host.parts[path]
             handler = part.handlers[type(message)]
         except ContractError as error:
@@ -280,111 +246,66 @@ class LocalNode:
             name = f"{src} sent {host.name} a message"
             self._on_error(ContractError(f"{name} for the nested node {path!r} that it does not handle"))
         else:
-            self._handle(handler, part.instance, part.context, src, message)
+            self._handle(host, handler, part.instance, part.context, src, message)
             self._sender = src
-            self._finish_handler(message)
+            self._settle(host, message)
             self._sender = ""
 
-    def _expire(self, ticket: int) -> None:
+    def _timer_due(self, ticket: int) -> None:
         _, name, _ = self._timers.pop(ticket)
-        timer = self.host.timers.get(name)
-        if timer is None or timer[0] != ticket:  # It was canceled, or set again with a new ticket.
-            return
-        del self.host.timers[name]
-        _, part, function, arguments = timer
-        self._handle(function, part.instance, part.context, *arguments)
-        self._finish_handler(name)
+        self._expire(self.host, name, ticket)
 
-    def _handle(self, function: Handler, *arguments: Any) -> None:
+    def _handle(self, host: Host, function: Handler, *arguments: Any) -> None:
         try:
             function(*arguments)
         except Exception as error:
-            for line in "".join(traceback.format_exception(error)).splitlines():
-                self.host.write(line)
+            host.write_traceback(error)
             name = getattr(function, "__qualname__", str(function))
-            failure = handler_error(self.host.name, name, self._clock.now, error)
+            failure = handler_error(host.name, name, self._clock.now, error)
             failure.__cause__ = error
             self._on_error(failure)
 
-    def _finish_handler(self, event: object) -> None:
-        """Finish a handler: flush its writes, and release its outputs or hold them for a sync."""
-        host = self.host
+    def _after_handler(self, host: Host, event: object) -> None:
         if isinstance(host.disk, FileDisk):
             host.disk.flush()
-        self._after_handler()
+        self._on_handler_end()
+        if self._triggers:
+            self._report_role_change(host)
 
-        # A role change can trigger a fault. `believes()` is the current role, and `host.role` the previous one.
-        if self.watched and host.up:
-            role = host.believes()
-            if role != host.role:
-                host.role = role
-                self._fire("role", role)
+    def _start_sync(self, host: Host, mark: int) -> None:
+        if not self._syncing:
+            self._sync_waiting_handlers()
 
-        # If nothing waits for a sync, the outputs can leave now.
-        if host.mark is None and not self._held:
-            outputs, host.outputs = host.outputs, []
-            self._release(outputs)
-            return
-
-        # Queue the outputs behind earlier ones, and start the sync if this handler requested one.
-        mark, outputs = host.mark, host.outputs
-        host.mark = None
-        host.outputs = []
-        if mark is not None or outputs:
-            self._held.append(HeldOutputs(mark, outputs, event))
-        if mark is not None:
-            self._fire("sync_start", type_of(event))
-            if not self._syncing:
-                self._sync()
-
-    def _sync(self) -> None:
+    def _sync_waiting_handlers(self) -> None:
         """Start syncing all writes so far. One sync runs at a time, and serves all requests since the previous one."""
-        self._syncing = True
-        disk, epoch = self.host.disk, self.host.epoch
-        mark = disk.mark()
-        if isinstance(disk, FileDisk):
-            future = self._loop.run_in_executor(None, disk.sync_file)
-            future.add_done_callback(lambda done: self._file_synced(done, epoch, mark))
-        else:
-            self._loop.call_soon(self._synced, epoch, mark)
-
-    def _file_synced(self, sync: asyncio.Future[None], epoch: int, mark: int) -> None:
-        sync.result()  # A failure goes to the loop's exception handler, and the outputs stay held.
-        self._synced(epoch, mark)
-
-    def _synced(self, epoch: int, mark: int) -> None:
-        """Complete a sync of the writes up to `mark`, release the outputs that waited for it, and start the next."""
-        if epoch != self.host.epoch or not self.host.up:  # The node has restarted or stopped since the sync began.
+        host, disk = self.host, self.host.disk
+        requests = sum(entry.waiting for entry in host.held)
+        self._syncing = requests > 0
+        if not requests:
             return
-        self.host.disk.finish(mark)
-        for held in tuple(self._held):
-            if held.mark is not None and held.mark <= mark:
-                held.mark = None
-                self._fire("sync_done", type_of(held.event))
-        while self._held and self._held[0].mark is None:
-            self._release(self._held.popleft().outputs)
-        if any(held.mark is not None for held in self._held):
-            self._sync()
-        else:
-            self._syncing = False
+        epoch, mark = host.epoch, disk.mark()
 
-    def _release(self, outputs: Outputs) -> None:
-        """Carry out a handler's outputs in order: send messages, set timers and complete operations."""
-        for output in outputs:
-            kind = output[0]
+        def finish(sync: asyncio.Future[None] | None = None) -> None:
+            if sync is not None:
+                sync.result()  # A failure goes to the loop's exception handler, and the outputs stay held.
+            self._synced(host, epoch, mark, requests)
+            if host.epoch == epoch:
+                self._sync_waiting_handlers()
+
+        if isinstance(disk, FileDisk):
+            self._loop.run_in_executor(None, disk.sync_file).add_done_callback(finish)
+        else:
+            self._loop.call_soon(finish)
+
+    def _emit(self, host: Host, outputs: Outputs) -> None:
+        for kind, *fields in outputs:
             if kind == SEND:
-                _, link, message, path, key = output
-                if self.watched:
-                    self._fire("before_send", type(message).__name__)
-                self._send(link, message, path, key)
-                if self.watched:
-                    self._fire("after_send", type(message).__name__)
+                self._send(*fields)
             elif kind == SET_TIMER:
-                _, name, ticket, delay = output
-                # `host.wrong` is the node's faulty clock, once a clock fault has hit it.
-                self._set_timer(name, ticket, delay if self.host.wrong is None else self.host.wrong.takes(delay))
+                name, ticket, delay = fields
+                self._set_timer(name, ticket, host.true_delay(delay))
             else:
-                self._complete_operation(*output[1:])
+                self._complete(host, *fields)
 
     def _send(self, link: Link, message: Message, path: str, class_counter: list[int]) -> None:
         """Send a message to the nested node `path` of a peer, applying the link's faults."""
@@ -422,23 +343,23 @@ class LocalNode:
             send(data)
 
     def _set_timer(self, name: str, ticket: int, delay: int) -> None:
-        handle = self._loop.call_later(delay / SECOND, self._expire, ticket)
+        handle = self._loop.call_later(delay / SECOND, self._timer_due, ticket)
         self._timers[ticket] = (handle, name, self._clock.now + delay)
 
-    def _complete_operation(self, op: Invocation, outcome: Outcome, output: Value, error: str | None) -> None:
-        if op.operation != self.host.open or self._on_completion is None:
-            return
-        self.host.open = None
-        self._on_completion(op, outcome, output, error, self._sender)
-        if op.operation >= 0:
-            self._fire("complete", op.f)
+    def _report_completion(
+        self, host: Host, op: Invocation, outcome: Outcome, output: Value, error: str | None
+    ) -> None:
+        if self._on_completion is not None:
+            self._on_completion(op, outcome, output, error, self._sender)
 
-    def _fire(self, event: TriggerEvent, type_: str) -> None:
-        """Report an event if it is watched, and block until it has been handled."""
-        for trigger in self.watched:
-            if trigger.event == event and trigger.type in ("", type_) and self._matches_time_and_node(trigger):
-                self._on_trigger(event, type_)
+    def _report_trigger(self, trigger: TriggerEvent, type_: str, host: Host) -> None:
+        for watched in self._watched:
+            if watched.event == trigger and watched.type in ("", type_) and self._matches_time_and_node(watched):
+                self._on_trigger(trigger, type_)
                 return
+
+    def _log_event(self, kind: str, host: Host, subject: object) -> None:
+        """Do nothing, because a real-time run has no event log."""
 
     def _matches_time_and_node(self, trigger: Watched) -> bool:
         host = self.host
@@ -447,10 +368,3 @@ class LocalNode:
         if trigger.nodes == "primaries":
             return not host.is_client and host.up and host.believes() in PRIMARY_ROLES
         return not trigger.nodes or host.name in [name.strip() for name in trigger.nodes.split(",")]
-
-
-def type_of(event: object) -> str:
-    """Return the event's type for triggers: a message's class, an operation's f, a timer's name, or "start"."""
-    if isinstance(event, Invocation):
-        return event.f
-    return type(event).__name__ if isinstance(event, Message) else str(event)
