@@ -4,22 +4,22 @@ The shrinker needs one result at a time. Most attempts do not fail, so other cor
 follow. The shrinker gets the same results in the same order on any number of cores, and ends with the same test.
 """
 
-import os
-import signal
+import pickle
 from collections.abc import Iterable
+from contextlib import suppress
+from functools import partial
 from itertools import chain, islice
-from multiprocessing.connection import Connection, Pipe, wait
-from typing import Final, NoReturn
+from multiprocessing.connection import wait
+from typing import IO, Final
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.errors import SplitbrainError
-from splitbrain.support.background import fork
 from splitbrain.support.interrupts import INTERRUPTS, blocked, unblocked
 
 from ..definition.test import Test
 from ..investigation import ProgressCallback
 from ..pipeline.run import Progress, RunResult, run
-from ..runtimes.processes.workspace import die_with
+from ..runtimes.processes.worker_process import WorkerProcess
 from ..time_budget import CHECK_INTERVAL_SECONDS
 
 MAX_CHECKER_STATES: Final = 100_000
@@ -33,7 +33,7 @@ class Workers:
 
     def __init__(self, processes: int = 1) -> None:
         self._processes = processes
-        self._running: dict[Test, _Fork] = {}
+        self._running: dict[Test, WorkerProcess] = {}
         self._done: dict[Test, RunResult | None] = {}
 
     def result(
@@ -51,8 +51,8 @@ class Workers:
             for candidate in upcoming:
                 has_room = len(self._running) < self._processes or candidate is test
                 if has_room and candidate not in self._running and candidate not in self._done:
-                    with blocked():  # SIGINT stays blocked in the child until `_serve` can handle it.
-                        self._running[candidate] = _Fork(candidate)
+                    with blocked():  # Ctrl-C must not lose track of the new process.
+                        self._running[candidate] = WorkerProcess.forked(partial(_send_attempt, candidate))
             self._collect()
             if test not in self._done:
                 on_progress(Progress("faults", 0, 0))  # The time budget may abort a run in this phase.
@@ -66,51 +66,35 @@ class Workers:
     def _keep_only(self, upcoming: list[Test]) -> None:
         self._done = {test: result for test, result in self._done.items() if test in upcoming}
         for test in [test for test in self._running if test not in upcoming]:
-            self._running.pop(test).end()
+            _end(self._running.pop(test))
 
     def _collect(self) -> None:
         """Wait briefly for an attempt to finish, and store its result."""
-        ready = wait([child.receiver for child in self._running.values()], CHECK_INTERVAL_SECONDS)
+        ready = wait([child.responses.fileno() for child in self._running.values()], CHECK_INTERVAL_SECONDS)
         if not ready:
             return
-        test = next(test for test, child in self._running.items() if child.receiver in ready)
+        test = next(test for test, child in self._running.items() if child.responses.fileno() in ready)
         try:
-            self._done[test] = self._running[test].receiver.recv()
-        except EOFError, OSError:  # The child was killed, or raised an error that the user must see.
+            self._done[test] = pickle.load(self._running[test].responses)
+        except EOFError, pickle.UnpicklingError:  # The child was killed, or raised an error that the user must see.
             self._done[test] = _run_attempt(test)
-        self._running.pop(test).end()
+        _end(self._running.pop(test))
 
 
-class _Fork:
-    """A child process that runs one attempt, and sends the result through a pipe."""
-
-    def __init__(self, test: Test) -> None:
-        self.receiver, sender = Pipe(duplex=False)
-        parent = os.getpid()
-        self._pid = fork()
-        if not self._pid:
-            _serve(test, sender, parent)
-        sender.close()
-
-    def end(self) -> None:
-        """Interrupt the child, so that it removes its files and reaps its servers. Only then is CPU time counted."""
-        os.kill(self._pid, signal.SIGINT)
-        with self.receiver:
-            while os.read(self.receiver.fileno(), 1 << 16):  # It may be sending a result that nobody needs.
-                pass
-        os.waitpid(self._pid, 0)
+def _end(child: WorkerProcess) -> None:
+    """Interrupt the child, so that it removes its files and reaps its servers. Only then is CPU time counted."""
+    child.interrupt()
+    with child.responses:
+        child.responses.read()  # It may be sending a result that nobody needs.
+    child.end(None)
 
 
-def _serve(test: Test, sender: Connection, parent: int) -> NoReturn:
-    try:
-        os.setsid()  # Ctrl-C is for the parent
-        die_with(parent)
-        signal.signal(signal.SIGINT, signal.default_int_handler)
+def _send_attempt(test: Test, _requests: IO[bytes], responses: IO[bytes]) -> None:
+    with suppress(BaseException):  # Without a result, the parent runs the attempt itself if it still needs it.
         with unblocked():
             result = _run_attempt(test)
-        sender.send(result)
-    finally:
-        os._exit(0)
+        pickle.dump(result, responses)
+        responses.flush()
 
 
 def _run_attempt(test: Test, on_progress: ProgressCallback | None = None) -> RunResult | None:

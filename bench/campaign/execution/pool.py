@@ -6,9 +6,7 @@ prefixed with `EARLY`, which report a failure that the job is still analyzing.
 
 import os
 import selectors
-import signal
 import socket
-import subprocess
 import sys
 import tempfile
 import threading
@@ -16,6 +14,7 @@ import time
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, suppress
 from dataclasses import dataclass
+from functools import partial
 from io import BufferedReader
 from pathlib import Path
 from types import TracebackType
@@ -23,18 +22,18 @@ from typing import IO, Final, cast
 
 import msgspec
 
-from splitbrain.support.interrupts import INTERRUPTS, blocked
+from splitbrain.support.interrupts import INTERRUPTS
 from splitbrain.support.masking import unmasked
-from splitbrain.support.module_path import PYTHON, child_variables
+from splitbrain.support.module_path import child_variables
 from splitbrain.support.units import SECOND
 
 from ...runner.progress import Progress
 from ...runtimes.crashes.crash import describe_exit_code, error_or_tail_of
+from ...runtimes.processes.worker_process import WorkerProcess
 from ...runtimes.processes.workspace import clean, cpu_seconds_of
-from .forked import ForkedWorker
 from .job import Job, row_without_result
 from .row import DIED, INTERRUPTED, OUT_OF_MEMORY, TIMED_OUT, ResultRow
-from .worker import EARLY, NOTE, PROGRESS, SLOW_RUN
+from .worker import EARLY, NOTE, PROGRESS, SLOW_RUN, forked_main
 lazy from ...runtimes.processes.throttling import process_tree  # It needs Unix.
 
 LIMIT_CHECK_SECONDS: Final = 0.5
@@ -269,17 +268,12 @@ class _Worker:
 
     def __init__(self, forking: Forking | None, project: Project) -> None:
         self._log = tempfile.TemporaryFile()  # noqa: SIM115 (closed in end)
-        self._process: subprocess.Popen[bytes] | ForkedWorker
-        with blocked():  # Ctrl-C during Python's startup would print a traceback. The worker unblocks it for each job.
-            if forking is None:
-                self._process = _spawn_worker(self._log, project)
-            else:
-                with forking():
-                    self._process = ForkedWorker(self._log)
-        assert self._process.stdin is not None
-        assert self._process.stdout is not None
-        self._jobs: IO[bytes] = self._process.stdin
-        self.output: IO[bytes] = _through_socket(self._process.stdout) if WINDOWS else self._process.stdout
+        if forking is None:
+            self._process = _spawn_worker(self._log, project)
+        else:
+            with forking():
+                self._process = WorkerProcess.forked(partial(forked_main, self._log))
+        self.output = _through_socket(self._process.responses) if WINDOWS else self._process.responses
 
     def begin(self, job: Job) -> None:
         """Send a job to the worker."""
@@ -291,8 +285,8 @@ class _Worker:
         self._log.seek(0)  # Both processes share the file offset.
         self._log.truncate()
         with suppress(OSError):  # If the worker has died, `lines` reports it.
-            self._jobs.write(msgspec.json.encode(job) + b"\n")
-            self._jobs.flush()
+            self._process.requests.write(msgspec.json.encode(job) + b"\n")
+            self._process.requests.flush()
 
     def lines(self) -> list[bytes] | None:
         """Return the complete lines received, or None at EOF. No line stays buffered, where `select` would miss it."""
@@ -311,7 +305,7 @@ class _Worker:
             self.is_abandoned = True
             self._process.kill()
         else:
-            self._process.send_signal(signal.SIGINT)
+            self._process.interrupt()
 
     def cpu_seconds(self) -> float:
         """Return the job's CPU seconds, including child processes, or 0 if unavailable."""
@@ -333,12 +327,7 @@ class _Worker:
 
     def end(self, timeout: float) -> tuple[int, str]:
         """Wait up to `timeout` seconds, then kill the worker. Return its exit code and error message, if any."""
-        with suppress(OSError):
-            self._jobs.close()
-        with suppress(subprocess.TimeoutExpired):
-            self._process.wait(timeout)
-        self._process.kill()
-        code = self._process.wait()
+        code = self._process.end(timeout)
         self.output.close()
         error_text = _exit_reason(self._log) if self._log.seek(0, os.SEEK_END) else ""
         self._log.close()
@@ -368,18 +357,10 @@ def _through_socket(pipe: IO[bytes]) -> IO[bytes]:
         return reader.makefile("rb")
 
 
-def _spawn_worker(log: IO[bytes], project: Project) -> subprocess.Popen[bytes]:
+def _spawn_worker(log: IO[bytes], project: Project) -> WorkerProcess:
     """Start a worker in a new Python interpreter."""
-    for_worker = {"PYTHONHASHSEED": "0", **project.child_variables()}
     for_servers = {"PYTHONHASHSEED": os.environ.get("PYTHONHASHSEED"), "PYTHONPATH": project.exported_path()}
     server_variables = msgspec.json.encode(for_servers).decode()
-    return subprocess.Popen(
-        [*PYTHON, "-m", MODULE, str(os.getpid()), server_variables],
-        stdin=subprocess.PIPE,
-        stdout=subprocess.PIPE,
-        stderr=log,
-        cwd=project.directory,
-        env={**os.environ, **for_worker},
-        start_new_session=True,  # The campaign handles Ctrl-C.
-        creationflags=getattr(subprocess, "CREATE_NEW_PROCESS_GROUP", 0),  # the same on Windows
+    return WorkerProcess.spawned(
+        MODULE, server_variables, log=log, directory=project.directory, path_variables=project.child_variables()
     )

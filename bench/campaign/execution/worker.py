@@ -1,17 +1,16 @@
 """The worker process: `python -m splitbrain.bench.campaign.execution.worker PARENT VARIABLES`.
 
-It reads one job per line from standard input, and writes each result as a line to standard output. Lines with a prefix,
-such as `EARLY`, may precede the result. The worker exits with its parent, even if that is killed.
+It reads one job per line, and writes each result as a line. Lines with a prefix, such as `EARLY`, may precede that.
 """
 
 import gc
 import os
 import signal
 import sys
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from select import select
 from time import monotonic
-from typing import Final
+from typing import IO, Final
 
 import msgspec
 
@@ -24,7 +23,7 @@ from splitbrain.support.standard_output import ignore_output_errors
 
 from ...pipeline.slow_run import explaining_slow_run
 from ...runner.progress import Progress
-from ...runtimes.processes.workspace import die_with
+from ...runtimes.processes.worker_process import redirect_standard_streams, serve
 from ...runtimes.registry import runtime_kind_for
 from .job import Job, internal_error_row, row_without_result, run_job
 from .row import INTERRUPTED, NOT_STARTED, ResultRow
@@ -41,18 +40,24 @@ PROGRESS_INTERVAL_SECONDS: Final = 0.2
 type Send = Callable[[ResultRow | Progress | str, bytes], None]
 
 
-def main(parent: int, variables: Mapping[str, str | None]) -> None:
-    """Run jobs until the input closes. `variables` sets the environment of child processes; None unsets a name."""
-    die_with(parent)
-    for name, value in variables.items():
+def spawned_main(jobs: IO[bytes], results: IO[bytes]) -> None:
+    """Run a new interpreter as a worker. VARIABLES has the environment of its child processes; null unsets a name."""
+    for name, value in msgspec.json.decode(sys.argv[2]).items():
         os.environ.pop(name, None)
         if value is not None:
             os.environ[name] = value
-    signal.signal(signal.SIGINT, signal.default_int_handler)  # Background processes inherit an ignored SIGINT.
-    jobs = os.fdopen(os.dup(0), "rb")
-    results = os.fdopen(os.dup(1), "wb")
-    os.dup2(os.open(os.devnull, os.O_RDONLY), 0)  # Systems under test must not read the job stream,
-    os.dup2(2, 1)  # or write to the result stream.
+    _run_jobs(jobs, results)
+
+
+def forked_main(log: IO[bytes], jobs: IO[bytes], results: IO[bytes]) -> None:
+    """Run a fork as a worker, without the parent's terminal and signal handlers."""
+    redirect_standard_streams(log.fileno())
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, signal.SIG_DFL)
+    _run_jobs(jobs, results)
+
+
+def _run_jobs(jobs: IO[bytes], results: IO[bytes]) -> None:
     ignore_output_errors(masks_secrets=True)
     decoder = msgspec.json.Decoder(Job)
     gc.freeze()  # The modules stay until the end.
@@ -104,4 +109,4 @@ class _ProgressSender:
 
 
 if __name__ == "__main__":
-    main(int(sys.argv[1]), msgspec.json.decode(sys.argv[2]))
+    serve(spawned_main)

@@ -406,7 +406,7 @@ def test_no_process_outlives_a_grading_that_is_killed() -> None:
         def family() -> list[int]:
             return list(workspace.marked_pids("nothing", {grading.pid}))
 
-        until(lambda: len(members := family()) >= 6 and any(cpu_seconds_of(pid) > 0.2 for pid in members[4:]))
+        until(lambda: len(members := family()) >= 5 and any(cpu_seconds_of(pid) > 0.2 for pid in members[3:]))
         started = {pid: start_time_of(pid) for pid in family()}
         grading.kill()
     until(lambda: all(start is None or start_time_of(pid) != start for pid, start in started.items()))
