@@ -1,7 +1,9 @@
 """The checker interface and its resource budget. A checker examines a complete history, or one being recorded."""
 
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from functools import wraps
 from numbers import Real
 from typing import TYPE_CHECKING, Any, Final, Protocol, runtime_checkable
 
@@ -9,10 +11,12 @@ from splitbrain.errors import UsageError
 from splitbrain.histories.event import Event
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Value
+from splitbrain.support.advice import TIME_OPTION
+from splitbrain.support.time_limit import OutOfTimeError, deadline_after, time_limit
 from splitbrain.support.units import Duration, seconds_of
 
 from .models.model import Model
-from .verdict import Verdict, Violation
+from .verdict import Validity, Verdict, Violation
 
 DEFAULT_SECONDS: Final = 60.0
 DEFAULT_CONFIGURATIONS: Final = 20_000_000
@@ -130,6 +134,23 @@ def model_in(checker: object) -> Model | None:
     """Return the checker's model, if it has one."""
     model = getattr(checker, "model", None)
     return model if isinstance(model, Model) else None
+
+
+def time_limited[C: Checker](check: Callable[[C, History, Budget], Verdict]) -> Callable[[C, History, Budget], Verdict]:
+    """Decorate a `check` method, so that its loops obey the budget. A check that is cut short is never valid."""
+
+    @wraps(check)
+    def limited_check(checker: C, history: History, budget: Budget) -> Verdict:
+        is_late = deadline_after(budget.seconds)
+        with time_limit(lambda: budget.cancelled or is_late()) as limit, suppress(OutOfTimeError):
+            verdict = check(checker, history, budget)
+            if not limit.was_reached:
+                return verdict
+            if verdict.validity is Validity.INVALID:
+                return replace(verdict, reason=f"{verdict.reason}; the time ran out, so there may be more")
+        return Verdict(checker.name, Validity.UNKNOWN, f"the time limit was reached: increase {TIME_OPTION}")
+
+    return limited_check
 
 
 def stages(checker: Checker, history: History, budget: Budget) -> Iterator[Verdict]:

@@ -14,7 +14,6 @@ from splitbrain.checkers.input_validation import validate_and_check
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.errors import HistoryError
 from splitbrain.histories.history import History
-from splitbrain.histories.time_limit import OutOfTimeError
 from splitbrain.support.advice import TIME_OPTION
 from splitbrain.support.interrupts import INTERRUPTS
 from splitbrain.support.overrun import Overrun
@@ -93,7 +92,7 @@ def _first_verdicts(checkers: Sequence[Checker], staged: Sequence[Iterator[Verdi
     for checker, verdicts in zip(checkers, staged, strict=True):
         try:
             verdict = next(verdicts)
-        except HistoryError, OutOfTimeError:  # Without a well-formed, complete history, no verdict is reliable.
+        except HistoryError:  # Without a well-formed history, no verdict is reliable.
             raise
         except Overrun:  # Another checker may have found a violation, or may still find one.
             verdict = Verdict(checker.name, Validity.UNKNOWN, OUT_OF_TIME)

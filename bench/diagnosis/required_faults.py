@@ -21,15 +21,12 @@ from splitbrain.reports.trace.conclusions import with_field, with_required_fault
 from splitbrain.reports.trace.fault_fields import faults_field, no_return_field
 from splitbrain.reports.trace.key_reasons import with_key_reasons, with_ranked_faults
 from splitbrain.reports.trace.shown_faults import SHOWN_FAULT
+from splitbrain.support.time_limit import OutOfTimeError as OutOfTimeError
 
 from .counterfactuals import Counterfactuals
 
 MAX_TESTED_FAULTS: Final = 3
 """Each tested fault costs up to 33 reruns: 16 with it and 16 without it under other delays, and one more without it."""
-
-
-class OutOfTimeError(Exception):
-    """There is no time left for reruns."""
 
 
 def suspected_period(trace: Trace) -> tuple[int, int]:

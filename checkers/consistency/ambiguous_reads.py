@@ -14,12 +14,12 @@ from typing import Final
 from msgspec import Struct
 
 from splitbrain.histories.operation import Operation
+from splitbrain.support.time_limit import in_time
 
 from ..models.model import Model
 from ..models.values import on_key
 from ..orders.read_maps import ReadMap, ReadMaps
 from ..orders.versions import Versions
-from ..time_limit import in_time
 from ..verdict import Evidence, Validity
 
 MAX_CHECKED_OPERATIONS: Final = 100_000

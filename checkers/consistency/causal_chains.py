@@ -19,13 +19,13 @@ from typing import Final
 from msgspec import Struct, structs
 
 from splitbrain.histories.operation import Operation
+from splitbrain.support.time_limit import in_time
 
 from ..models.model import ANY, Model
 from ..orders.causal_past import CausalPast
 from ..orders.graphs import components, shortest_path
 from ..orders.version_graph import ALL_GUARANTEES, Guarantee
 from ..orders.versions import Versions
-from ..time_limit import in_time
 from ..verdict import Evidence, Validity
 from .ambiguous_reads import Finding, describe_operation
 

@@ -20,6 +20,7 @@ from splitbrain.errors import UsageError
 from splitbrain.histories.history import History
 from splitbrain.support.advice import spelled
 from splitbrain.support.garbage_collection import without_collector
+from splitbrain.support.time_limit import OutOfTimeError, time_limit
 
 from ..checker import Budget, Checker
 from ..linearizability.remaining_budget import Deadline
@@ -27,7 +28,6 @@ from ..models.model import Model
 from ..orders.version_graph import ALL_GUARANTEES, Guarantee, version_graph
 from ..orders.versions import Versions, versions
 from ..signatures import Signature, Signatures
-from ..time_limit import TooLongError, time_limit
 from ..verdict import Validity, Verdict
 from .ambiguous_reads import Finding, decide, violation
 from .causal_chains import CausalChains
@@ -81,7 +81,7 @@ class _Consistency(Struct, frozen=True):
         try:
             with without_collector(), time_limit(clock.spent):
                 finding = self._check_clients(history, clock)
-        except TooLongError:
+        except OutOfTimeError:
             finding = Finding(Validity.UNKNOWN, OUT_OF_TIME.reason)
 
         reason = f"{_TITLES.get(self.name, self.name)} {_VERDICT_PHRASES[finding.validity]}"
@@ -105,7 +105,7 @@ class _Consistency(Struct, frozen=True):
     def _holds(self, history: History, clock: Deadline) -> bool:
         validity = self._check_level(history, clock).validity
         if validity is Validity.UNKNOWN and clock.spent():  # The sessions are not the reason.
-            raise TooLongError
+            raise OutOfTimeError
         return validity is Validity.VALID
 
     def _check_level(self, history: History, clock: Deadline) -> Finding:

@@ -18,10 +18,10 @@ from msgspec.structs import replace
 from splitbrain.histories.columns import OUTCOMES
 from splitbrain.histories.history import History
 from splitbrain.support.advice import spelled
+from splitbrain.support.time_limit import in_time
 lazy from splitbrain.histories.formats.field_names import names_sessions
 
 from ..self_overlaps import self_overlaps
-from ..time_limit import in_time
 
 SPLIT_SESSIONS_REASON: Final = (
     "it holds only if a client begins a new session after an unknown outcome or overlapping operations: "

@@ -14,6 +14,7 @@ from msgspec import Struct
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 from splitbrain.support.garbage_collection import without_collector
+from splitbrain.support.time_limit import OutOfTimeError, time_limit
 
 from ..checker import Budget
 from ..linearizability.remaining_budget import Deadline
@@ -22,7 +23,6 @@ from ..models.partitions import object_sizes, on_objects
 from ..orders.sequential_orders import guess, is_sequential
 from ..orders.version_graph import VersionGraph, version_graph
 from ..orders.versions import Versions, versions
-from ..time_limit import TooLongError, time_limit
 from ..verdict import Validity, Verdict
 from .clients import doubtful_client_fields, is_split
 from .sequential import OUT_OF_TIME, Sequential, decide, find_single_key_violation
@@ -96,7 +96,7 @@ def grade(history: History, model: Model, budget: Budget, suspects: Collection[V
     try:
         with without_collector(), time_limit(Deadline(budget).spent):
             return _check_weaker_levels(history, model, suspects)
-    except TooLongError:
+    except OutOfTimeError:
         return Graded(model, OUT_OF_TIME)
 
 
@@ -118,7 +118,7 @@ def _check_weaker_levels(history: History, model: Model, suspects: Collection[Va
     staleness = tuple(map(measure_register, registers))
 
     result = OUT_OF_TIME
-    with suppress(TooLongError):  # The search may take all remaining time, which must not cost the results above.
+    with suppress(OutOfTimeError):  # The search may take all remaining time, which must not cost the results above.
         result = _check_sequential(model, history, graphs)
     if result.validity is Validity.VALID and has_anonymous:  # Such operations fit almost any order.
         result = Sequential(Validity.UNKNOWN, "some operations have no client")
@@ -128,7 +128,7 @@ def _check_weaker_levels(history: History, model: Model, suspects: Collection[Va
     key_by_key = False
     lacks_order_across_keys = result.validity is not Validity.VALID and result.scope == "all keys"
     if lacks_order_across_keys and registers and not (left_out or has_anonymous or has_doubtful_clients):
-        with suppress(TooLongError):
+        with suppress(OutOfTimeError):
             key_by_key = all(_is_sequential_alone(model, register, graph) for register, graph in graphs.values())
 
     return Graded(

@@ -22,6 +22,7 @@ from msgspec import Struct
 
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
+from splitbrain.support.time_limit import OutOfTimeError, time_limit
 
 from ..checker import Budget, Checker
 from ..linearizability.remaining_budget import Deadline
@@ -32,7 +33,6 @@ from ..orders.sequential_orders import guess, is_sequential
 from ..orders.version_graph import ALL_GUARANTEES, ALWAYS, VersionGraph, version_graph
 from ..orders.versions import Versions, versions
 from ..signatures import Signature, Signatures
-from ..time_limit import TooLongError, time_limit
 from ..verdict import Validity, Verdict
 from .sessions import describe_violation, find_violations
 lazy from ..orders.interleaving import interleave
@@ -78,7 +78,7 @@ def decide(
     """Decide whether the operations have a sequential order.
 
     `registers` has an entry for every key if the model is a register, and is empty otherwise. `configurations` limits
-    the search (0 disables it), and `cells` limits the precedence table. Raise TooLongError at the `time_limit`.
+    the search (0 disables it), and `cells` limits the precedence table. Raise OutOfTimeError at the `time_limit`.
     """
     pairs = list(registers.values())
     for register, graph in pairs:
@@ -228,7 +228,7 @@ class _SequentialChecker(Struct, frozen=True):
                 all_versions = () if self.model.access is None else versions(self.model, history)
                 registers = {each.key: (each, version_graph(each)) for each in all_versions}
                 result = decide(self.model, history.operations, registers, configurations=configurations)
-        except TooLongError:
+        except OutOfTimeError:
             result = OUT_OF_TIME
         details = {"scope": result.scope, "operations": result.operations, "ordered": len(result.order)}
         return Verdict(self.name, result.validity, result.reason, details=details)

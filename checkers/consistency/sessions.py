@@ -35,8 +35,9 @@ from msgspec import Struct
 
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
+from splitbrain.support.time_limit import in_time
 
-from ..checker import Budget, Checker
+from ..checker import Budget, Checker, time_limited
 from ..models.model import ANY, Model
 from ..models.values import on_key
 from ..orders.graphs import shortest_path
@@ -53,7 +54,6 @@ from ..orders.version_graph import (
 from ..orders.versions import Versions, versions
 from ..signatures import Signature, Signatures
 from ..ties import allows_for_ties
-from ..time_limit import in_time, time_limited
 from ..verdict import Validity, Verdict
 lazy from .ambiguous_reads import Finding, decide, violation
 

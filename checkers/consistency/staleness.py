@@ -26,15 +26,15 @@ from msgspec import Struct
 
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
+from splitbrain.support.time_limit import in_time
 
-from ..checker import Budget, Checker
+from ..checker import Budget, Checker, time_limited
 from ..models.model import ANY, Model
 from ..models.values import on_key
 from ..orders.versions import Versions, versions
 from ..orders.write_orders import Write, age, by_end, by_need, by_zone, no_older_than_one
 from ..signatures import Signature, Signatures
 from ..ties import allows_for_ties
-from ..time_limit import in_time, time_limited
 from ..verdict import Validity, Verdict
 
 

@@ -18,13 +18,13 @@ from msgspec import Struct
 
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
+from splitbrain.support.time_limit import in_time, while_time_lasts
 
-from ..checker import Budget, Checker
+from ..checker import Budget, Checker, time_limited
 from ..findings import ValueAnomaly, verdict
 from ..responses import COUNTER_UPDATES, check_both_meanings, normalize_responses, with_null_as_zero
 from ..signatures import INTEGER, INTEGER_OR_NIL, Signature, Signatures
 from ..ties import allows_for_ties
-from ..time_limit import in_time, time_limited, while_time_lasts
 from ..unread_writes import unread_writes
 from ..verdict import Verdict
 

@@ -3,9 +3,9 @@
 from collections.abc import Sequence
 
 from splitbrain.histories.operation import Operation
+from splitbrain.support.time_limit import in_time
 
 from ..models.values import canonical
-from ..time_limit import in_time
 
 
 class Insertions:

@@ -16,8 +16,9 @@ from math import inf
 
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
+from splitbrain.support.time_limit import in_time, while_time_lasts
 
-from ..checker import Budget, Checker
+from ..checker import Budget, Checker, time_limited
 from ..findings import ValueAnomaly, verdict
 from ..input_validation import require_shapes
 from ..models.lock_names import unknown_holders_reason, with_names_as_keys
@@ -26,7 +27,6 @@ from ..models.operation_names import have_no_input, inputs, outputs_of
 from ..responses import check_both_meanings, resembles_status_code, without_responses
 from ..signatures import Signature, Signatures
 from ..ties import allows_for_ties
-from ..time_limit import in_time, time_limited, while_time_lasts
 from ..verdict import Verdict
 
 _NAMES_OR_DURATIONS = "the tokens increase only if the inputs of acquire name separate locks: record each lock as a key"

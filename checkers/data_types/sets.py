@@ -17,13 +17,13 @@ from typing import Final
 
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
+from splitbrain.support.time_limit import count_steps, in_time, while_time_lasts
 
-from ..checker import Budget, Checker
+from ..checker import Budget, Checker, time_limited
 from ..findings import ValueAnomaly, non_list_outputs, verdict
 from ..models.values import canonical
 from ..signatures import LIST_OR_NIL, Signature, Signatures
 from ..ties import allows_for_ties
-from ..time_limit import count_steps, in_time, time_limited, while_time_lasts
 from ..unread_writes import unread_writes
 from ..verdict import Verdict
 from .insertions import Insertions

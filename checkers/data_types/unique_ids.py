@@ -4,12 +4,12 @@ from dataclasses import dataclass
 
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
+from splitbrain.support.time_limit import while_time_lasts
 
-from ..checker import Budget, Checker
+from ..checker import Budget, Checker, time_limited
 from ..findings import ValueAnomaly, verdict
 from ..models.values import canonical
 from ..signatures import SOMETHING, Signature, Signatures
-from ..time_limit import time_limited, while_time_lasts
 from ..verdict import Verdict
 
 

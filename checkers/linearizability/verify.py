@@ -4,9 +4,9 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from splitbrain.histories.operation import Operation
+from splitbrain.support.time_limit import OutOfTimeError
 
 from ..models.model import Model
-from ..time_limit import TooLongError
 from .remaining_budget import STEPS_PER_CLOCK_READ, UNLIMITED, Deadline
 from .replay import replay_of
 
@@ -20,7 +20,7 @@ def is_linearization(
     """Return whether `order`, a sequence of operation indexes, is a linearization of one object's operations.
 
     It must contain each successful operation once, each pending one at most once, and no failed one. It must respect
-    real-time order, and the model must allow every response. Raises TooLongError.
+    real-time order, and the model must allow every response. Raises OutOfTimeError.
     """
     by_index = {operation.index: operation for operation in operations}
     required = {operation.index for operation in operations if operation.outcome == "ok"}
@@ -37,8 +37,8 @@ def is_linearization(
 
 
 def until_deadline(operations: Sequence[Operation], clock: Deadline) -> Iterator[Operation]:
-    """Yield the operations of a replay. Raise TooLongError if the time runs out first."""
+    """Yield the operations of a replay. Raise OutOfTimeError if the time runs out first."""
     for steps, operation in enumerate(operations):
         if steps >= UNTIMED_STEPS and steps % STEPS_PER_CLOCK_READ == 0 and clock.spent():
-            raise TooLongError
+            raise OutOfTimeError
         yield operation

@@ -15,9 +15,9 @@ from collections.abc import Hashable, Iterator, Sequence
 from itertools import accumulate
 
 from splitbrain.histories.operation import Operation
+from splitbrain.support.time_limit import count_steps, in_time
 
 from ..models.values import canonical
-from ..time_limit import count_steps, in_time
 from .graphs import topological_order
 from .process_order import ProcessOrder
 

@@ -17,11 +17,11 @@ from typing import Final
 from msgspec import Struct
 
 from splitbrain.histories.operation import Operation, Value
+from splitbrain.support.time_limit import count_steps, in_time
 
 from ..linearizability.engines.columns import NOWHERE, Table, TooManyStatesError
 from ..models.model import ANY, Access, Model
 from ..models.values import canonical
-from ..time_limit import count_steps, in_time
 from .process_order import ProcessOrder
 
 MAX_STORED_INTEGERS: Final = 20_000_000

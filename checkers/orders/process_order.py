@@ -12,8 +12,7 @@ operation with an unknown outcome that is not its last.
 from collections.abc import Sequence
 
 from splitbrain.histories.operation import Operation
-
-from ..time_limit import in_time
+from splitbrain.support.time_limit import in_time
 
 
 class ProcessOrder:

@@ -14,9 +14,9 @@ from itertools import chain, islice
 from operator import attrgetter
 
 from splitbrain.histories.operation import Operation
+from splitbrain.support.time_limit import in_time
 
 from ..models.model import ANY, Access
-from ..time_limit import in_time
 from .versions import Versions
 
 type ReadMap = Mapping[int, Operation | None]

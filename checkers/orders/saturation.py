@@ -22,9 +22,9 @@ from typing import Final, Literal
 from msgspec import Struct
 
 from splitbrain.histories.operation import Operation
+from splitbrain.support.time_limit import in_time
 
 from ..models.model import ANY
-from ..time_limit import in_time
 from .graphs import components, shortest_path
 from .process_order import ProcessOrder
 from .versions import Versions

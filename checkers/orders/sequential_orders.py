@@ -18,10 +18,10 @@ from math import inf
 from operator import itemgetter
 
 from splitbrain.histories.operation import Operation, Value
+from splitbrain.support.time_limit import in_time
 
 from ..models.model import ANY, Model, State
 from ..models.values import canonical
-from ..time_limit import in_time
 from .process_order import ProcessOrder
 from .version_graph import ALL_GUARANTEES, ALWAYS, KNOWN, REAL_TIME, VersionGraph
 from .versions import Versions

@@ -14,8 +14,8 @@ from typing import Final
 from msgspec import Struct
 
 from splitbrain.histories.operation import Operation
+from splitbrain.support.time_limit import in_time
 
-from ..time_limit import in_time
 from .graphs import components, topological_order
 from .versions import Versions
 

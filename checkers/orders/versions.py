@@ -12,10 +12,10 @@ from msgspec import Struct
 from splitbrain.errors import HistoryError, UsageError
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
+from splitbrain.support.time_limit import in_time
 
 from ..models.model import ANY, Access, Model
 from ..models.values import canonical
-from ..time_limit import in_time
 
 
 class Versions(Struct, frozen=True):

@@ -9,11 +9,11 @@ from typing import Final
 
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
+from splitbrain.support.time_limit import in_time, while_time_lasts
 
 from ..findings import ValueAnomaly
 from ..models.values import format_model_value
 from ..signatures import Signature
-from ..time_limit import in_time, while_time_lasts
 
 type Log = list[tuple[Value, Operation]]
 """The values that one process received, each with its watch."""

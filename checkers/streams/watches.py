@@ -22,14 +22,14 @@ from typing import Any, Final, NamedTuple, cast
 
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
+from splitbrain.support.time_limit import in_time, while_time_lasts
 
 from ..anomaly_names import anomaly_name
-from ..checker import Budget, Checker
+from ..checker import Budget, Checker, time_limited
 from ..findings import ValueAnomaly, verdict
 from ..models.values import format_model_value
 from ..signatures import INTEGER, INTEGER_OR_NIL, Shape, Signature, Signatures
 from ..ties import allows_for_ties
-from ..time_limit import in_time, time_limited, while_time_lasts
 from ..unread_writes import last_reads, unread_writes
 from ..verdict import Verdict
 from . import jepsen_watches

@@ -35,7 +35,7 @@ Terms in this package:
 - A *problem* is an anomaly in a single step, such as an aborted read.
 - A *tangle* is a set of transactions that violates a level under every write order.
 - `t` is a transaction number, `k` a key number, and `transactions` the `Transactions` columns. `spent()` returns
-  whether the time limit has been reached. Long loops raise TooLongError at that point (../time_limit.py).
+  whether the time limit has been reached. Long loops then raise OutOfTimeError (support/time_limit.py).
 - A key's *versions* count from 1, and 0 is its initial state. `Transactions.place` has the version of each step.
 """
 

@@ -17,9 +17,9 @@ from msgspec.structs import replace
 
 from splitbrain.histories.transactions.columns import Transactions
 from splitbrain.histories.transactions.open_reads import INITIAL, AmbiguousRead
+from splitbrain.support.time_limit import count_steps, in_time
 
 from ..models.values import canonical
-from ..time_limit import count_steps, in_time
 from .anomalies import Anomaly, flattened
 
 MAX_CASES: Final = 500

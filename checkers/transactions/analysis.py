@@ -23,9 +23,9 @@ from msgspec.structs import replace
 from splitbrain.histories.transactions.columns import OK, UNORDERED, Transactions
 from splitbrain.histories.transactions.open_reads import INITIAL
 from splitbrain.histories.transactions.problems import WEAKEST_FORBIDDING_LEVEL, Problem
+from splitbrain.support.time_limit import OutOfTimeError
 
 from ..orders.graphs import shortest_path
-from ..time_limit import TooLongError
 from .dependencies import Dependencies, Edges
 from .kernel import chronological, dependencies, missed, overtaking, schedule, short_cycle
 from .levels import (
@@ -172,14 +172,14 @@ class IsolationAnalysis:
             return
         try:
             if self._are_registers and len(self.transactions) > SMALL_HISTORY_TRANSACTIONS and self.spent():
-                raise TooLongError  # their graphs are made in Python, which takes seconds for a long history
+                raise OutOfTimeError  # their graphs are made in Python, which takes seconds for a long history
             if level in VISIBILITY:
                 self._decide_visibility(level)
             elif level == MONOTONIC:
                 self._decide_monotonic()
             else:
                 self._decide_graph(level)
-        except TooLongError:
+        except OutOfTimeError:
             searched = "missed writes" if level in VISIBILITY else "an order of writes"
             self.unknown[level] = f"the search for {searched} ran out of {'time' if self.spent() else 'steps'}"
 
@@ -233,10 +233,10 @@ class IsolationAnalysis:
         return Registers(self.transactions, self.edges)
 
     def _base_holds(self, level: str) -> bool:
-        """Decide a level on which another one builds. Raise TooLongError if it stays undecided."""
+        """Decide a level on which another one builds. Raise OutOfTimeError if it stays undecided."""
         self._decide(level)
         if level not in self.holds:
-            raise TooLongError
+            raise OutOfTimeError
         return self.holds[level]
 
     def _decide_monotonic(self) -> None:

@@ -16,13 +16,13 @@ from splitbrain.histories.history import History
 from splitbrain.histories.transactions.columns import OK, Transactions
 from splitbrain.support.advice import Advice, spelled
 from splitbrain.support.garbage_collection import without_collector
+from splitbrain.support.time_limit import OutOfTimeError, in_time, time_limit
 
 from ..checker import Budget, Checker
 from ..consistency.clients import SPLIT_SESSIONS_REASON, missing_clients_reason, rejoin_sessions
 from ..linearizability.remaining_budget import Deadline
 from ..models.transaction_responses import missing_results
 from ..signatures import Signature, Signatures
-from ..time_limit import TooLongError, in_time, time_limit
 from ..verdict import Validity, Verdict
 from .levels import (
     ITEM_LEVELS,
@@ -90,7 +90,7 @@ class Isolation:
         try:
             with time_limit(clock.spent):
                 result, verdict = checkable._with_unknown_outcomes(history, clock)
-        except TooLongError:
+        except OutOfTimeError:
             yield _unknown(self.level, _TIMEOUT_REASON)
             return
 
@@ -130,7 +130,7 @@ class Isolation:
                 if joined is None:
                     return {}
                 result, joined_verdict = self._with_unknown_outcomes(joined, clock)
-        except TooLongError:
+        except OutOfTimeError:
             return {level: LevelVerdict(level, Validity.UNKNOWN, _TIMEOUT_REASON) for level in doubtful}
         return {
             level: LevelVerdict(level, Validity.UNKNOWN, result.levels[level].reason or SPLIT_SESSIONS_REASON)
@@ -167,7 +167,7 @@ class Isolation:
             verdict = verdict_of(result, self.level)
         if verdict.validity is not Validity.UNKNOWN:
             return result, verdict
-        with suppress(TooLongError):
+        with suppress(OutOfTimeError):
             if decided := self._by_slower_methods(history, result, levels, clock):
                 return decided
         if transactions.omitted and clock.spent():  # With more time, the slower methods might decide.

@@ -29,9 +29,9 @@ from splitbrain.histories.transactions.columns import APPEND, DELETE, EXISTS, FA
 from splitbrain.histories.transactions.open_reads import INITIAL, AmbiguousRead, Impossible, Numbered, recorded
 from splitbrain.histories.transactions.predicates import Comparison, meets, parse
 from splitbrain.support.advice import spelled
+from splitbrain.support.time_limit import count_steps, in_time
 
 from ..models.values import canonical, format_model_value, same
-from ..time_limit import count_steps, in_time
 from .scans import Scans, Unmatched
 
 _NO_ROW: Final = Impossible("row nobody wrote", "found a row of", "that no write explains")
@@ -61,7 +61,7 @@ class Expansion:
     ) -> None:
         """Without `phantoms`, a scan reads only the rows that it returned, and `exists` need not repeat a read.
 
-        Raises OperationError, and TooLongError at the time limit.
+        Raises OperationError, and OutOfTimeError at the time limit.
         """
         self.initial = initial
         self.initial_of = values_by_key(initial)

@@ -21,8 +21,8 @@ from itertools import pairwise, permutations
 from msgspec import Struct
 
 from splitbrain.histories.transactions.open_reads import INITIAL
+from splitbrain.support.time_limit import count_steps, in_time
 
-from ..time_limit import count_steps, in_time
 from .anomalies import REALTIME, RW, WW, Reason, last_written, reason_between
 from .precedence import Graph, successors
 from .registers import Registers, WriteOrder

@@ -28,8 +28,8 @@ from itertools import count, pairwise
 from typing import Final, NamedTuple
 
 from splitbrain.histories.transactions.open_reads import INITIAL
+from splitbrain.support.time_limit import OutOfTimeError, count_steps, in_time
 
-from ..time_limit import TooLongError, count_steps, in_time
 from .precedence import Graph, add_time, successors
 from .registers import Registers, WriteOrder
 from .topological_order import TopologicalOrder
@@ -43,13 +43,13 @@ NEARBY_WRITERS: Final = 4
 def contradiction(registers: Registers, graph: Graph, steps: int, spent: Callable[[], bool]) -> list[list[int]]:
     """Return transaction paths that together rule out every write order, or [] if an order exists.
 
-    `graph` has the certain edges, and must be acyclic. Raise TooLongError after `steps` steps, or once `spent()`.
+    `graph` has the certain edges, and must be acyclic. Raise OutOfTimeError after `steps` steps, or once `spent()`.
     """
     search = _Search(registers, graph)
     while search.changed:
         for conflict in search.conflicts():
             if search.order.steps > steps or spent():
-                raise TooLongError
+                raise OutOfTimeError
             proof = search.explain(conflict) if isinstance(conflict, _Unexplained) else search.order_writes(conflict)
             if proof is not None:
                 return [search.transactions(each.path) for each in proof.parts()]

@@ -12,9 +12,9 @@ from msgspec.structs import replace
 from splitbrain.histories.operation import Value
 from splitbrain.histories.transactions.columns import APPEND, LIST, OK, READS, Transactions
 from splitbrain.histories.transactions.open_reads import AmbiguousRead
+from splitbrain.support.time_limit import in_time
 
 from ..models.values import canonical
-from ..time_limit import in_time
 from .steps import history_with, transactions_of
 
 type _Read = tuple[int, int, tuple[Value, ...]]

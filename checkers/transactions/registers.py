@@ -19,8 +19,8 @@ from msgspec import Struct
 from splitbrain.histories.columns import NEVER
 from splitbrain.histories.transactions.columns import READ, UNORDERED, Transactions
 from splitbrain.histories.transactions.open_reads import INITIAL
+from splitbrain.support.time_limit import count_steps, in_time
 
-from ..time_limit import count_steps, in_time
 from .dependencies import Dependencies, Edges
 from .versions import rank
 

@@ -37,6 +37,7 @@ from splitbrain.histories.transactions.columns import (
 )
 from splitbrain.histories.transactions.open_reads import AmbiguousRead
 from splitbrain.histories.transactions.step_lists import QUERIES, STEPS, are_steps, has_lazy_steps
+from splitbrain.support.time_limit import in_time, time_limit
 lazy from splitbrain.histories.transactions.assembly import Assembly
 lazy from splitbrain.histories.transactions.reader import from_columns
 
@@ -44,7 +45,6 @@ from ..models.transaction_responses import step_mismatch
 from ..models.values import canonical, format_model_value
 from ..signatures import Shape, Signature, Signatures
 from ..ties import overlapping_positions
-from ..time_limit import in_time, time_limit
 lazy from .expansion import Expansion
 
 NULL: Final = "<null>"
@@ -75,7 +75,7 @@ def transactions_of(history: History, spent: Callable[[], bool] = lambda: False)
     """The transactions of a history in columns; other operations are left out.
 
     Raises HistoryError for a transaction that is not a list of steps, InvalidResponseError for a response that does
-    not repeat its request, and TooLongError once `spent()`.
+    not repeat its request, and OutOfTimeError once `spent()`.
     """
     known = vars(history).get("transactions")  # Set if the loader built the columns directly.
     if isinstance(known, Transactions):

@@ -14,7 +14,7 @@ from collections.abc import Iterable, Sequence
 from itertools import chain
 from typing import Final
 
-from ..time_limit import in_time
+from splitbrain.support.time_limit import in_time
 
 GAP: Final = 1 << 64
 """The initial distance between neighbours, which leaves room to move nodes between them."""

@@ -14,8 +14,8 @@ from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
 from splitbrain.histories.transactions.columns import IF_EMPTY, SCAN, Transactions
 from splitbrain.histories.transactions.step_lists import STEPS
+from splitbrain.support.time_limit import in_time
 
-from ..time_limit import in_time
 from .kernel import dependencies
 from .steps import transactions_of
 

@@ -19,9 +19,9 @@ from msgspec.structs import replace
 
 from splitbrain.histories.transactions.columns import Transactions
 from splitbrain.histories.transactions.problems import Problem
+from splitbrain.support.time_limit import OutOfTimeError, time_limit, while_time_lasts
 
 from ..anomaly_names import anomaly_name
-from ..time_limit import TooLongError, time_limit, while_time_lasts
 from ..verdict import Validity
 from .analysis import IsolationAnalysis
 from .levels import (
@@ -146,7 +146,7 @@ def _check_all_levels(
     for level in sorted(requested & ITEM_LEVELS, key=EVERY.index):
         try:
             result = _with_item_level(result, level, spent, is_needed=level == needed)
-        except TooLongError:
+        except OutOfTimeError:
             result = _with_timeout(result, level)
 
     uncommitted = result.levels.get(UNCOMMITTED)
@@ -158,7 +158,7 @@ def _check_all_levels(
     # Read uncommitted restricts only the order of writes, so lists may show appends that are rolled back later.
     try:
         rechecked = _check_levels(orders_only(given), (UNCOMMITTED,), "", spent)
-    except TooLongError:
+    except OutOfTimeError:
         rechecked = _with_timeout(IsolationVerdict(given, {}), UNCOMMITTED)
     further = rechecked.further if needed == UNCOMMITTED else result.further
     return IsolationVerdict(given, {**result.levels, **rechecked.levels}, further)
@@ -199,7 +199,7 @@ def _check_levels(
 
     @cache
     def anomaly(level: str) -> Anomaly | None:
-        with suppress(TooLongError):
+        with suppress(OutOfTimeError):
             return _confirmed(analysis, level, analysis.violation_of(level))
         return None
 
@@ -221,7 +221,7 @@ def _check_levels(
     verdicts = {level: verdict(level) for level in levels}
     if undecided := [level for level in levels if verdicts[level].reason == TOO_MANY_CASES]:
         decided = {}
-        with suppress(TooLongError):
+        with suppress(OutOfTimeError):
             decided = _by_cases(transactions, undecided, spent)
         for level, each in decided.items():
             # An anomaly also violates the stronger levels that have none yet.

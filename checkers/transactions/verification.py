@@ -22,9 +22,9 @@ from splitbrain.histories.operation import Value
 from splitbrain.histories.transactions.columns import FAIL, OK, READS, UNORDERED, Step, Transactions
 from splitbrain.histories.transactions.open_reads import INITIAL, AmbiguousRead
 from splitbrain.histories.transactions.problems import Problem
+from splitbrain.support.time_limit import in_time
 
 from ..models.values import canonical, same
-from ..time_limit import in_time
 from .anomalies import PROCESS, REALTIME, RW, WR, WW, Anomaly, Reason, flattened, has_adjacent_misses, shapes
 from .levels import MONOTONIC, VISIBILITY, respects_sessions, respects_time
 from .refutation import Choice, Edges, is_refuted

@@ -20,7 +20,7 @@ from msgspec import Struct
 
 from splitbrain.checkers.linearizability.remaining_budget import Deadline
 from splitbrain.histories.field_mapping import MISREAD_VALUES, Ambiguity, Options, check_option, command_line
-from splitbrain.histories.time_limit import OutOfTimeError
+from splitbrain.support.time_limit import OutOfTimeError
 
 MAX_INTERPRETATIONS: Final = 100
 """The search gives up once it has checked more than this many interpretations of one file."""

@@ -43,8 +43,8 @@ from splitbrain.histories.jepsen_store import file_of, store_of
 from splitbrain.histories.line_numbers import line_of
 from splitbrain.histories.source import Truncation
 from splitbrain.histories.store import load_content
-from splitbrain.histories.time_limit import RECORDS_PER_CHECK, OutOfTimeError, time_limit
 from splitbrain.support.advice import TIME_OPTION, Advice, spelled
+from splitbrain.support.time_limit import STEPS_PER_CLOCK_READ, OutOfTimeError, deadline_after, time_limit
 lazy from splitbrain.checkers.models.contract import diagnose_step
 lazy from splitbrain.checkers.models.user_models import adapt_to_custom_model, fits
 lazy from splitbrain.reports.model.record import RunRecord
@@ -94,7 +94,7 @@ def check_history(
     file = run_history if os.path.isfile(run_history) else file_of(source)
     clock = Deadline(budget)
     try:
-        with time_limit(budget.seconds):
+        with time_limit(deadline_after(budget.seconds)):
             history = _load(file, options)
     except OutOfTimeError:
         reason = f"timed out while reading the file: increase {TIME_OPTION}"
@@ -107,7 +107,7 @@ def check_history(
         yield unknown_result(History(), options, budget, name or source, reason)
         return
     # A short history gets the full budget, because its loading time was spent on imports.
-    budget = clock.left() if len(history) >= RECORDS_PER_CHECK else budget
+    budget = clock.left() if len(history) >= STEPS_PER_CLOCK_READ else budget
     if history.reading is not None and not options.is_shared:  # Shared options may be meant for another file.
         require_effect(history.reading.unused, options.read_options, history.reading)
     if history.reading and not _may_be_reread(history, history.reading, options):
@@ -228,7 +228,7 @@ class _Check(Struct, frozen=True):
         read_options = {key: value for key, value in choices.items() if key[0] != "check"}
         try:
             check = replace(self, options=self._options_with(choices, default))
-            with time_limit(clock.left().seconds):
+            with time_limit(deadline_after(clock.left().seconds)):
                 history = default.reread(read_options) if read_options and default.reread else default
                 history = history if len(read_options) == len(choices) else reread_for(check.options, history)
             questions = history.reading.questions if history.reading else ()

@@ -12,7 +12,7 @@ from splitbrain.checkers.checker import Budget
 from splitbrain.errors import HistoryError, UsageError
 from splitbrain.histories.history import History
 from splitbrain.histories.multi_file import joined, likely_parts
-from splitbrain.histories.time_limit import OutOfTimeError, time_limit
+from splitbrain.support.time_limit import OutOfTimeError, deadline_after, time_limit
 
 from .ambiguous_input import Alternative
 from .check_history import CheckOptions, CheckResult, check_history, unknown_result
@@ -29,7 +29,7 @@ def groups_among(paths: Sequence[str], options: CheckOptions, budget: Budget) ->
     """The groups of files that look like parts of one history. Each file may take the time of its own check."""
     try:
         # None means no limit.
-        with time_limit(budget.seconds and budget.seconds * len(paths)):
+        with time_limit(deadline_after(budget.seconds and budget.seconds * len(paths))):
             return [*likely_parts(paths, options.format, options.read_options)]
     except OutOfTimeError, MemoryError:  # Then the check of some file ends in the same way, and does not pass.
         return []
@@ -38,7 +38,7 @@ def groups_among(paths: Sequence[str], options: CheckOptions, budget: Budget) ->
 def check_joined(paths: Sequence[str], options: CheckOptions, budget: Budget) -> Iterator[CheckResult]:
     """Join the files into one history, and yield the results of `check_history`."""
     try:
-        with time_limit(budget.seconds):
+        with time_limit(deadline_after(budget.seconds)):
             history = joined(name_of(paths), paths, options.format, options.read_options)
     except OutOfTimeError:
         reason = "timed out while reading the files: increase --time"

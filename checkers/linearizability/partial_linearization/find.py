@@ -17,9 +17,9 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from splitbrain.histories.operation import Operation
+from splitbrain.support.time_limit import OutOfTimeError
 
 from ...models.model import Model, State
-from ...time_limit import TooLongError
 from ...verdict import Validity, weakened
 from ..engines.choose import decide
 from ..prepare import relevant
@@ -86,7 +86,7 @@ def longest_order(
         proposed, stuck = _until_first_failure(model, operations, before, clock, suspect)
         model = model.specialised(operations) if model.specialised else model
         order = _accepted_prefix(model, proposed, clock)
-    except TooLongError:
+    except OutOfTimeError:
         return None
     if stuck is not None:
         order = _to_dead_end(model, operations, before, order, stuck, clock)
@@ -135,7 +135,7 @@ def _until_first_failure(
             awaited = {later: earlier for later, earlier in before.items() if earlier in present}
             result = decide(with_client_order(fitted, awaited), part, clock.left())
         if result.validity is Validity.UNKNOWN or clock.spent():
-            raise TooLongError
+            raise OutOfTimeError
         return result.order if result.validity is Validity.VALID else None
 
     possible, impossible = 0, len(returns) + 1  # Response counts of a linearizable and a failing prefix.

@@ -12,11 +12,11 @@ from typing import Any, Final
 from msgspec.structs import asdict
 
 from splitbrain.errors import HistoryError
+from splitbrain.support.time_limit import with_deadline_checks
 
 from ...event import Completion, Event, Invocation
 from ...field_mapping import NO_OPTIONS, OWN_MODEL, Options
 from ...history import History
-from ...time_limit import with_deadline_checks
 from ...value import to_value
 from ..known_formats import has_extra_fields, has_usual_values, history_of
 from ..parsers import edn

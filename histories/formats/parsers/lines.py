@@ -11,9 +11,9 @@ import msgspec
 
 from splitbrain.errors import HistoryError
 from splitbrain.support.encoding import NOT_TEXT
+from splitbrain.support.time_limit import with_deadline_checks
 
 from ...operation import Value
-from ...time_limit import with_deadline_checks
 
 if TYPE_CHECKING:
     type RawValue = Value

@@ -9,8 +9,8 @@ from itertools import chain
 from typing import Any, Final, cast
 
 from splitbrain.errors import HistoryError
+from splitbrain.support.time_limit import check_deadline, with_deadline_checks
 
-from ...time_limit import check_deadline, with_deadline_checks
 from ...value import SCALARS
 from ..parsers.forms import value_of
 from ..parsers.lines import Source

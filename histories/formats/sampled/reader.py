@@ -9,9 +9,10 @@ import re
 from contextlib import suppress
 from typing import Final
 
+from splitbrain.support.time_limit import check_deadline
+
 from ...field_mapping import OWN_MODEL, FieldMapping, Options
 from ...history import History
-from ...time_limit import check_deadline
 from ..detect import is_edn, maps_fields
 from ..etcd import is_request
 from ..extra_fields import are_ignored

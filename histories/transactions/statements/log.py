@@ -10,6 +10,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from splitbrain.errors import HistoryError
+from splitbrain.support.time_limit import with_deadline_checks
 
 from ...formats.detect import is_edn
 from ...formats.error_texts import text_of_error
@@ -20,7 +21,6 @@ from ...formats.parsers.lines import Record, Source
 from ...formats.parsers.records import HEAD_BYTES, HEAD_RECORD_COUNT, Records, fields_of, head_records
 from ...formats.parsers.variants import without_variants
 from ...formats.rows.table import Table
-from ...time_limit import with_deadline_checks
 from ...value import SCALARS
 from . import sql
 from .statement import STEPS

@@ -16,10 +16,10 @@ from typing import Any
 from msgspec.structs import replace
 
 from splitbrain.errors import HistoryError
+from splitbrain.support.time_limit import with_deadline_checks
 
 from ...formats.inference.builder import MappingBuilder
 from ...operation import Value
-from ...time_limit import with_deadline_checks
 from ..columns import DELETE, SCAN
 from ..predicates import NULL, literal_of
 from . import results, sql
