@@ -36,8 +36,9 @@ from ..secondary_failures import PARTIAL_WORKLOAD_WARNING
 from ..storage.file_names import RERUNS
 from ..storage.run_directory import LOGS, run_path
 from .execution.early_verdicts import EarlyVerdicts, early_sentence, is_certain, logs_notice
-from .execution.job import OUT_OF_TIME, Job
+from .execution.job import OUT_OF_TIME, Job, JobPurpose
 from .execution.loop import TICK_SECONDS, Executor, run_jobs
+from .execution.plan import is_planned
 from .execution.postponed_failures import PostponedFailures
 from .execution.row import RerunRow, ResultRow
 from .execution.search_jobs import SearchJobs
@@ -186,7 +187,7 @@ class CampaignSession:
             # are also held in a temporary directory, in case the campaign ends first.
             campaign_dir = self._campaign_run.directory
             job = replace(job, runs_dir=str(campaign_dir.parent))
-            is_held = runtime_kind_for(job.test).is_expensive and job.number >= 0
+            is_held = runtime_kind_for(job.test).is_expensive and is_planned(job.number)
             return replace(job, holding_dir=str(holding_path(campaign_dir, job.number))) if is_held else job
         directory = run_path(self._campaign_run.directory.parent, self._campaign_run.directory.name, job.test)
         return replace(job, directory=str(directory))
@@ -202,7 +203,7 @@ class CampaignSession:
 
     def _with_time_limit(self, job: Job) -> Job:
         left = self._seconds_left()
-        if left is None or (job.kinds_seconds and self._has_requirements):
+        if left is None or (job.purpose is JobPurpose.FIND_FAULT_KINDS and self._has_requirements):
             return job
         return replace(job, wall_seconds=DIAGNOSIS_TIME_FRACTION * max(1, left))
 
@@ -261,7 +262,7 @@ class CampaignSession:
 
     def _show_early(self, row: ResultRow) -> None:
         """Report a search run's failure immediately, because its reruns can take minutes."""
-        is_first_run = row.number >= 0 and row.number not in self._done  # Saving an example repeats its number.
+        is_first_run = is_planned(row.number) and row.number not in self._done  # Saving an example repeats its number.
         if is_first_run and row.plan and not row.requests:  # A walk is not localized.
             self._announce(row)
 
@@ -289,7 +290,7 @@ class CampaignSession:
         with INTERRUPTS.deferred():
             self._count_postponed()
             for row in self._early.unfinished():
-                if row.number >= 0 and row.number not in self._done:
+                if is_planned(row.number) and row.number not in self._done:
                     self._count_run(row)
 
     def _on_result(self, row: ResultRow) -> None:
@@ -305,7 +306,7 @@ class CampaignSession:
             self._count_unless_postponed(row)
 
     def _on_diagnosis(self, result: ResultRow) -> None:
-        if self._postponed.finds_kinds(result.number):
+        if self._postponed.purpose_of(result.number) is JobPurpose.FIND_FAULT_KINDS:
             row = self._postponed.finish(result)
             self._count_run(row)
             self._handle_secondary_failures(result.others or (), must_count=self._tally.is_known(row))
@@ -437,7 +438,7 @@ class CampaignSession:
         durations: list[float] = []
         directories = {job.number: Path(str(job.directory)) for job in (*required, *optional)}
         tests = {job.number: job.test for job in (*required, *optional)}
-        to_shrink = {job.number for job in (*required, *optional) if job.shrink_seconds}
+        to_shrink = {job.number for job in (*required, *optional) if job.purpose is JobPurpose.SHRINK}
         # Each note is replaced when its job ends or time runs out, so this one remains only after an interruption.
         self._shrink_notes = dict.fromkeys(to_shrink, "the campaign was interrupted")
 

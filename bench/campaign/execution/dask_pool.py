@@ -42,7 +42,7 @@ from . import dask_worker
 from .batches import Batch, BatchQueue
 from .dask_calls import CALL_TIMEOUT_SECONDS, connect, start_call
 from .dask_messages import TOPIC, Reply, setup_of, unpack
-from .job import Job, row_without_result
+from .job import Job, JobPurpose, row_without_result
 from .loop import TICK_SECONDS
 from .pool import Limits
 from .row import DIED, ResultRow
@@ -157,7 +157,8 @@ class Cluster:
         if self._client.status == "running":
             self._close_sessions()
             for future, task in self._tasks.items():
-                failed = [job for job in task.jobs if job.number in self._early_rows and not job.shrink_seconds]
+                reported = (job for job in task.jobs if job.number in self._early_rows)
+                failed = [job for job in reported if job.purpose is not JobPurpose.SHRINK]
                 if failed:
                     with suppress(Exception):  # Dask re-raises any error of the task. The failure is counted anyway.
                         _store_directories(

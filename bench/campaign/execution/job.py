@@ -12,6 +12,7 @@ An `Investigation` performs the reruns of steps 2 and 3, and collects those that
 import time
 from collections.abc import Callable
 from dataclasses import replace as changed
+from enum import Enum, auto
 from functools import partial
 from math import inf
 from pathlib import Path
@@ -79,11 +80,20 @@ OUTAGES_FOLDER: Final = "outages"
 OUT_OF_TIME: Final = "the campaign ran out of time"
 
 
+class JobPurpose(Enum):
+    """What a job does beyond running its test."""
+
+    RUN = auto()
+    SHRINK = auto()
+    FIND_FAULT_KINDS = auto()
+    CONFIRM_FIX = auto()
+
+
 class Job(msgspec.Struct, frozen=True, kw_only=True):
     """A test to run, with its storage settings and limits.
 
     Attributes:
-        number: The job's index in its plan. Reruns have negative numbers.
+        number: The job's index in its plan, or a number outside it for a rerun (see `is_planned`).
         directory: Where to save the run. A simulated run that passes is saved only with `keep_valid`.
         keep_data: As for `splitbrain.run`, like `pcap`.
         coverage: Whether to record the branch coverage of the system's code in the result row.
@@ -129,9 +139,18 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
     confirms: FailureToConfirm | msgspec.UnsetType = msgspec.UNSET
     """An earlier failure of `test`. The job then also runs variations, to confirm that it is gone."""
 
+    @property
+    def purpose(self) -> JobPurpose:
+        """A job has at most one of `shrink_seconds`, `kinds_seconds` and `confirms`."""
+        if self.shrink_seconds:
+            return JobPurpose.SHRINK
+        if self.kinds_seconds:
+            return JobPurpose.FIND_FAULT_KINDS
+        return JobPurpose.CONFIRM_FIX if self.confirms else JobPurpose.RUN
+
     def time_limit(self, run_seconds: float) -> float:
         """Return the job's CPU time limit, given that of one run."""
-        factor = TIME_LIMIT_FACTOR if self.confirms else 1
+        factor = TIME_LIMIT_FACTOR if self.purpose is JobPurpose.CONFIRM_FIX else 1
         return factor * run_seconds + self.shrink_seconds + (self.kinds_seconds or 0)
 
     @property
@@ -204,9 +223,9 @@ class _JobRunner:
             with guard:
                 result = self._run_and_localize()
                 self._result = _with_saved_outage(job, result)
-                if job.shrink_seconds:
+                if job.purpose is JobPurpose.SHRINK:
                     shrink_note = _shrink(job, result, time.monotonic() - self._start_monotonic, self._investigation)
-                elif job.kinds_seconds and result.found_by:
+                elif job.purpose is JobPurpose.FIND_FAULT_KINDS and result.found_by:
                     required_faults = _required_faults(job, result, self._investigation)
         except ContractError as error:
             return self._timed(_startup_error_row(self._job_as_run(), error))
@@ -232,7 +251,9 @@ class _JobRunner:
         if required_faults is not None:
             exclusion = excluding_advice(result.test, resolve(result.test)[0], required_faults)
             row = replace(row, required_kinds=kinds_of(required_faults), exclusion=exclusion or msgspec.UNSET)
-        return replace(row, shrinking="; ".join(guard.notes) or shrink_note) if job.shrink_seconds else row
+        if job.purpose is JobPurpose.SHRINK:
+            row = replace(row, shrinking="; ".join(guard.notes) or shrink_note)
+        return row
 
     def _run_and_localize(self) -> RunResult:
         if isinstance(self._job.short_test, Test):

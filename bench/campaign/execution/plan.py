@@ -68,6 +68,11 @@ class CampaignPlan(msgspec.Struct, frozen=True, kw_only=True):
         return (self.job(number) for number in numbers if number not in done)
 
 
+def is_planned(job_number: int) -> bool:
+    """Return whether a job is one of the plan's runs. Reruns count down from -1, because a plan may have no end."""
+    return job_number >= 0
+
+
 def with_early_heal(test: Test) -> Test:
     """Enable `heal_on_violation` if the test simulates external servers and has a streaming checker.
 

@@ -15,8 +15,8 @@ from msgspec.structs import replace
 
 from ...runtimes.registry import runtime_kind_for
 from ...search.search_run import LOCALIZATION_SECONDS
-from .job import Job
-from .row import ResultRow
+from .job import Job, JobPurpose
+from .row import RerunRow, ResultRow
 
 TIME_SHARE: Final = 0.5
 """The CPU time for these jobs, relative to that of the tests. At their end, it is at least `LOCALIZATION_SECONDS`."""
@@ -66,7 +66,7 @@ class PostponedFailures:
 
     def postpone_for_kinds(self, job: Job, row: ResultRow, *, is_needed: bool) -> bool:
         """Take a violation, and the job that finds its fault kinds. Return False if it is not worth its time."""
-        is_rerun = row.number < 0  # These have their own sample.
+        is_rerun = isinstance(row, RerunRow)  # These have their own sample.
         checker = row.system, row.variant, row.origin and row.origin.finder, is_rerun
         self._violation_counts[checker] += 1
         has_spare_time = not self._entries and self._spent_seconds < TIME_SHARE * self._test_seconds
@@ -75,8 +75,8 @@ class PostponedFailures:
         self._entries[row.number] = _Entry(job, row)
         return True
 
-    def finds_kinds(self, job_number: int) -> bool:
-        return bool(self._entries[job_number].job.kinds_seconds)
+    def purpose_of(self, job_number: int) -> JobPurpose:
+        return self._entries[job_number].job.purpose
 
     def due_jobs(self) -> Iterator[Job]:
         """Yield each job once, as soon as it fits into the share even if all running ones use their whole limit."""
@@ -95,7 +95,7 @@ class PostponedFailures:
         entry = self._entries.pop(result.number)
         original = entry.row
         self._spent_seconds += result.cpu
-        if entry.job.kinds_seconds:
+        if entry.job.purpose is JobPurpose.FIND_FAULT_KINDS:
             if result.origin != original.origin:
                 return original
             return replace(original, required_kinds=result.required_kinds, exclusion=result.exclusion)

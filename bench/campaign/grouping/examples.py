@@ -24,7 +24,7 @@ from ...runtimes.registry import runtime_kind_for
 from ...search.search_run import LOCALIZATION_SECONDS
 from ...storage.file_names import HELD, REPORT, SHRUNK_DIR, TEST
 from ...storage.run_directory import run_path
-from ..execution.job import Job
+from ..execution.job import Job, JobPurpose
 from ..execution.plan import CampaignPlan
 from ..execution.row import RerunRow, ResultRow
 from ..execution.store import holding_path
@@ -119,9 +119,9 @@ class ExampleSaver:
 
         The time is divided equally between this and the later shrink jobs. Unused time goes to the later ones.
         """
-        if left is None or not job.shrink_seconds:
+        if left is None or job.purpose is not JobPurpose.SHRINK:
             return job
-        shrink_jobs_left = sum(later.shrink_seconds > 0 for later in jobs[jobs.index(job) :])
+        shrink_jobs_left = sum(later.purpose is JobPurpose.SHRINK for later in jobs[jobs.index(job) :])
         # For example, 5 jobs on 2 workers take 3 rounds, so this job gets a third of the time.
         return replace(job, wall_seconds=left / ceil(shrink_jobs_left / max(1, self.concurrency)))
 
