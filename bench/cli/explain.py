@@ -72,10 +72,6 @@ KEY_EVENTS: Final = Filter()
 @click.option("--key", "keys", multiple=True, metavar="KEY", help="List only events with this key. Can be repeated.")
 @duration_option("--since", help="List only events from this time on, such as 120ms.", may_be_zero=True)
 @duration_option("--until", help="List only events up to this time.", may_be_zero=True)
-# Command lines that follow the manual of 0.13 pass these options, which have no effect.
-@click.option("--shrink/--no-shrink", hidden=True, expose_value=False)
-@click.option("--shrink-time", hidden=True, expose_value=False)
-@click.option("-j", "--jobs", hidden=True, expose_value=False)
 @runs_dir
 @verbosity_options
 @json_option

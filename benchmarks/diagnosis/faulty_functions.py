@@ -65,7 +65,7 @@ def save_failure(store: str, seed: str, runs: Path) -> tuple[bool, str]:
 
 
 def explanation(runs: Path) -> tuple[bool, str]:
-    return True, output_of("explain --no-shrink", runs)
+    return True, output_of("explain", runs)
 
 
 def output_of(command: str, runs: Path) -> str:

@@ -61,7 +61,7 @@ def test_explain_reruns_nothing(monkeypatch, capsys):
     runs = fake_runs(monkeypatch)
     command(["run", *TEST])
     capsys.readouterr()
-    assert (command(["explain", "--shrink"]), len(runs)) == (1, 1)
+    assert (command(["explain"]), len(runs)) == (1, 1)
     assert capsys.readouterr().out.count("Key events:") == 1
 
 

@@ -1,4 +1,4 @@
-"""Every name, member, parameter and flag of the listed releases still exists."""
+"""Every name, member, parameter and flag of the listed releases still exists, unless an upgrade step removes it."""
 
 import re
 from pathlib import Path
@@ -7,6 +7,12 @@ import public_api
 import pytest
 
 LISTINGS = sorted(Path(__file__).with_name("api").glob("*.txt"))
+REMOVED = {
+    "$ splitbrain explain": {"--shrink", "--no-shrink", "--shrink-time", "--jobs", "-j"},
+    "splitbrain.Evidence": {"formerly"},
+    "splitbrain.Evidence()": {"formerly", "formerly=", "13:formerly"},
+}
+"""The changelog has an upgrade step for each of these."""
 
 
 @pytest.fixture(scope="module")
@@ -31,7 +37,7 @@ def required_parameters(features):
 def test_nothing_was_removed(released, current):
     removed = [name for name in released if name not in current]
     for name in released.keys() & current.keys():
-        removed += [f"{name} {feature}" for feature in released[name] - current[name]]
+        removed += [f"{name} {feature}" for feature in released[name] - current[name] - REMOVED.get(name, set())]
     assert not removed, "\n".join(sorted(removed))
 
 

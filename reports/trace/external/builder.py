@@ -245,7 +245,7 @@ def _log_event(line: LogLine, *, is_reported: bool) -> Event:
 
 
 def _excerpt_event(entry: Entry) -> Event:
-    """Convert an entry that a release up to 0.7 stored. Its text says whether and when a transfer arrived."""
+    """Convert an entry of a run that has no trace. Its text says whether and when a transfer arrived."""
     if entry.kind == "transfer":
         sends = (Send(entry.node, Message(data=entry.data)),)
         return Event(id=0, time=entry.time, kind="send", node=entry.sender, sends=sends, text=entry.text)

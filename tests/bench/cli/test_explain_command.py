@@ -148,7 +148,7 @@ def test_only_verbose_output_repeats_the_events_as_rejections_and_value_flows(
     path.write_bytes(
         msgspec.json.encode(replace(results, record=replace(results.record, story=story, responses=exchanges)))
     )
-    output = cli(f"explain --no-shrink {option}").stdout
+    output = cli(f"explain {option}").stdout
     assert "n2 'GET x'" in output
     assert ["rejection" in output, "flow of the value" in output] == [is_listed, is_listed]
 
@@ -172,7 +172,7 @@ def test_a_failure_without_events_says_how_to_record_them(run_json: Ask, capsys:
     results = json.loads((directory / "results.json").read_text())
     results["record"]["story"] = None
     (directory / "results.json").write_text(json.dumps(results))
-    assert main.run(["explain", "--shrink-time", "0"]) == 1
+    assert main.run(["explain"]) == 1
     assert f"splitbrain replay {directory} --trace" in capsys.readouterr().out
 
 
@@ -181,7 +181,7 @@ def test_seeds_are_not_shrunk_even_if_one_is_explained(run_json: Ask) -> None:
     series = run_json("run ping_pong --bug previous-ping --seed 0 --seeds 2 --operations 5 --shrink")
     assert (series["verdicts"], series["failure"]) == ({"invalid": 2}, None)
     assert (series["grades"], series["causes"][0]["grade"]) == ({"invalid": 2}, "invalid")
-    assert run_json("explain --shrink --shrink-time 1h -j1")["explanation"]["shrunk"] is False
+    assert run_json("explain")["explanation"]["shrunk"] is False
     assert not list(Path("runs").glob("*/*/smallest"))
     assert [each["verdict"] for each in run_json("list runs")["items"]] == ["invalid"] * 2
 

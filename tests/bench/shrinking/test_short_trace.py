@@ -45,7 +45,7 @@ def test_without_a_shrunk_run_the_trace_is_completed(unshrunk_run, arguments, ca
         is_same = (LATEST / name).read_bytes() == (unshrunk_run.directory / name).read_bytes()
         assert is_same, name
     printed = json.loads(capsys.readouterr().out)["explanation"]
-    command(["explain", str(unshrunk_run.directory), "--no-shrink", "--json"])
+    command(["explain", str(unshrunk_run.directory), "--json"])
     assert printed["events"] == json.loads(capsys.readouterr().out)["explanation"]["events"]
 
 
@@ -60,5 +60,5 @@ def test_ctrl_c_before_the_first_attempt_leaves_a_report_with_a_trace(arguments,
     assert read_record(LATEST).story.table
     assert (LATEST / "report.html").exists()
     capsys.readouterr()
-    assert command(["explain", "--no-shrink"]) == 1
+    assert command(["explain"]) == 1
     assert re.search(r"\.on_\w+  \(\* ran at .*\n  \* +\d+ ", capsys.readouterr().out)
