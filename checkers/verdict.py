@@ -79,10 +79,14 @@ class StuckPoint:
 
 @dataclass(frozen=True)
 class VanishedWrite:
-    """The indexes of a write that was never acknowledged, and of a read that returned it before it vanished."""
+    """The indexes of a write that was never acknowledged, and of a read that returned it before it vanished.
+
+    `missed_as` is the anomaly of the later operation that missed the write, such as "lost write".
+    """
 
     write: int
     read: int
+    missed_as: str
 
 
 @dataclass(frozen=True, repr=False)
@@ -100,7 +104,7 @@ class Evidence:
         states: Descriptions of the possible states just before the culprit returned, given these operations.
         answers: The culprit's allowed results, given all other valid results. Empty if not verified.
         example_response: One allowed result of an update, if there are too many for `answers`.
-        formerly: The anomaly's less specific name in earlier releases, or "".
+        suspects_failed_write: Whether writes that were reported as failed would explain the violation. It is no proof.
         vanished: For the read of a vanished write, that write and that read. The culprit is the later operation.
         stuck: Where the search got stuck, if no short proof was found.
         is_proof: False if `operations` only illustrate the violation, and the verdict depends on the full history.
@@ -122,7 +126,7 @@ class Evidence:
     answers: tuple[str, ...] = ()
     sentences: tuple[str, ...] = ()
     cycle: tuple[Dependency, ...] = ()
-    formerly: str = ""
+    suspects_failed_write: bool = False
     stuck: StuckPoint | None = None
     is_proof: bool = True
     line: int | None = field(default=None, compare=False)

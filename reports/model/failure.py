@@ -98,17 +98,13 @@ class Failure:
         return () if self.evidence is None else self.evidence.operations
 
     @property
-    def former_anomaly(self) -> str:
-        """The anomaly's less specific name in earlier releases, or ""."""
-        if self.evidence is not None and self.evidence.formerly:
-            return self.evidence.formerly
-        return str(self.source.details.get("formerly", "")) if isinstance(self.source, Verdict) else ""
+    def missed_as(self) -> str:
+        """The `VanishedWrite.missed_as` of the read of a vanished write, and otherwise ""."""
+        return self.evidence.vanished.missed_as if self.evidence and self.evidence.vanished else ""
 
     def has_key(self, key: str) -> bool:
         """Return whether a regression test that stores this key guards against the failure."""
-        if self.kind == "crash" and key == crash_name(self.origin.formerly):
-            return True
-        anomalies = MISSED_WRITES if self.anomaly in MISSED_WRITES else filter(None, [self.former_anomaly])
+        anomalies = MISSED_WRITES if self.anomaly in MISSED_WRITES else ()
         return key in (self.key, *(f"{self.finder}: {anomaly}" for anomaly in anomalies))
 
     def is_same(self, other: Failure | None) -> bool:
@@ -257,22 +253,6 @@ def cause(run: Graded) -> str:
     if record.grade == "valid":
         return ""
     return f"{record.grade}: {normalize_message(record.sentence.partition('; errors: ')[0])}"
-
-
-def cause_formerly(run: Graded) -> str:
-    """Return the cause that earlier releases assigned to the run, or "" if it is unchanged.
-
-    They had less exact names for some anomalies, and also named runs after ignored invariants.
-    """
-    if "risky-move" in run.record.doubts:  # These runs had no reason code.
-        return f"unknown: {normalize_message(run.record.sentence)}"
-    underlying = underlying_failure(run)
-    earliest = min(run.record.findings, key=lambda finding: finding.time, default=None)
-    if underlying is not None and underlying.kind != "crash" and earliest is not None and earliest.is_ignored:
-        return _of_finding(earliest).cause
-    if underlying is None or not underlying.former_anomaly:
-        return ""
-    return f"{underlying.finder}: {underlying.former_anomaly}{_operation_suffix(underlying.operation)}"
 
 
 def _of_verdict(verdict: Verdict, history: History, ended_at: int) -> Failure:

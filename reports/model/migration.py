@@ -5,11 +5,12 @@ Each function leaves current data unchanged. The patterns describe released file
 
 import dataclasses
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from msgspec.structs import replace
 
+from splitbrain.checkers.models.stale_or_lost import VANISHED
 from splitbrain.checkers.stats import timeout_error
 from splitbrain.histories.history import History
 
@@ -125,6 +126,14 @@ def outcome_fields(run: Any, warnings: Sequence[str]) -> dict[str, Any]:
     elif run.grade == "unknown" and "overloaded" in doubts:
         code = "overloaded"
     return {"doubts": doubts, "ignored": ignored, "reason_code": run.reason_code or code}
+
+
+def vanished_write_fields(run: Mapping[str, Any]) -> dict[str, str]:
+    """Return the `missed_as` of a campaign's row or example, which 0.13 and 0.14 stored as part of a second cause."""
+    match run:
+        case {"origin": {"reason": reason}, "formerly": str(cause)} if reason == VANISHED:
+            return {"missed_as": origin_of(cause).reason}
+    return {}
 
 
 def failure_name(cause: str, found_by: Sequence[str] = ()) -> str:

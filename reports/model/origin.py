@@ -82,17 +82,13 @@ class Origin(msgspec.Struct, frozen=True, omit_defaults=True, order=True):
         return not self.file and self.error in map(exit_name, (*range(SHELL_SIGNAL_OFFSET), 255))  # 255: `exit(-1)`
 
     @property
-    def formerly(self) -> Origin:
-        """The origin in releases up to 0.12, which gave the exit of an Erlang VM no reason."""
-        return replace(self, reason="") if self.finder == CRASH and self.reason.startswith(ERLANG_PREFIX) else self
-
-    @property
     def across_versions(self) -> Origin:
         """The part to compare between campaigns.
 
-        Edits move lines. Which operation a stuck system fails to serve first is a matter of chance.
+        Edits move lines. Chance decides which operation a stuck system fails to serve first, and whether a later read
+        proves a read stale.
         """
-        if self.reason == UNDECIDED:  # Release 0.8 stored this as a separate failure.
+        if self.reason == UNDECIDED:
             return replace(self, reason=STALE)
         return Origin(LIVENESS) if self.finder == LIVENESS else replace(self, line=0)
 

@@ -34,7 +34,6 @@ from splitbrain.reports.metrics.search_cost import SearchCost
 from splitbrain.reports.model.causes import in_cause_wording
 from splitbrain.reports.model.failure import (
     cause,
-    cause_formerly,
     failure_of_crash,
     failures_of,
     faults_before_failure,
@@ -531,7 +530,6 @@ def _row(job: Job, result: RunResult, sites: RunCoverage | None) -> ResultRow:
         servers=result.test.servers,
         seed=result.test.seed,
         cause=cause(result),
-        formerly=cause_formerly(result),
         found_by=result.found_by,
         operations=len(result.history.operations),
         faults_hit=sum(effect.count > 0 for effect in record.effects),

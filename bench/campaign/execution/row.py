@@ -70,10 +70,12 @@ class FailureFields(msgspec.Struct, frozen=True):
     cause: str
     failed_operation: str
     failed_at: int
+    missed_as: str | msgspec.UnsetType = msgspec.UNSET
 
     @classmethod
     def of(cls, failure: Failure) -> FailureFields:
-        return cls(failure.key, failure.origin, failure.name, failure.cause, failure.operation, failure.time)
+        missed_as = failure.missed_as or msgspec.UNSET
+        return cls(failure.key, failure.origin, failure.name, failure.cause, failure.operation, failure.time, missed_as)
 
 
 class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
@@ -98,7 +100,6 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
         run_warnings: The warnings that a standalone run would print.
         sites: The crash-point coverage of simulated servers.
         plan: The fault schedule of a search run that did not pass. Its seed alone does not reproduce it.
-        formerly: The `cause` in earlier releases, if the anomaly now has a more precise name.
         shrinking: Set only by jobs that shrink: why shrinking was incomplete, or empty.
         key: An identifier of the failure that does not depend on message text.
         others: The job's reruns that failed differently. They are not stored with this row.
@@ -134,7 +135,6 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
     run_warnings: tuple[str, ...] = ()
     sites: RunCoverage | None = None
     plan: Plan | None = None
-    formerly: str = ""
     shrinking: str | msgspec.UnsetType = msgspec.UNSET
     key: str = ""
     others: tuple[RerunRow, ...] | msgspec.UnsetType = msgspec.UNSET
@@ -145,6 +145,8 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
     failed_operation: str = ""
     failed_at: int | None = None
     """The `name`, `operation` and `time` of the `Failure`."""
+    missed_as: str | msgspec.UnsetType = msgspec.UNSET
+    """Only for the read of a vanished write: the anomaly of the operation that missed that write."""
     worker: str | msgspec.UnsetType = msgspec.UNSET
     """The name and address of the Dask worker that ran it."""
     inputs: dict[str, str] | msgspec.UnsetType = msgspec.UNSET
@@ -181,7 +183,7 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
         return next((kinds for kinds in (self.required_kinds, self.assumed_kinds) if kinds is not msgspec.UNSET), None)
 
     def named_after(self, failure: FailureFields) -> Self:
-        return replace(self, formerly="", **asdict(failure))
+        return replace(self, **asdict(failure))
 
     def as_run(self, planned: Test) -> Test:
         """Return the planned test with the search's choices for this run applied."""

@@ -21,6 +21,7 @@ from typing import IO
 
 import msgspec
 
+from splitbrain.checkers.models.stale_or_lost import VANISHED
 from splitbrain.errors import RunDirectoryError
 from splitbrain.reports.events.files import as_json
 from splitbrain.reports.model import migration
@@ -162,6 +163,8 @@ def decode_row[R: ResultRow](line: bytes, kind: type[R]) -> R:
     if row.found_by and not row.failure:  # Up to 0.7, only the cause described a failure.
         fields["failure"] = migration.failure_name(row.cause, row.found_by)
         fields["failed_operation"] = operation_of(row.cause)
+    if row.failure == VANISHED:
+        fields |= migration.vanished_write_fields(msgspec.json.decode(line))
     return msgspec.structs.replace(row, **fields)
 
 

@@ -77,6 +77,8 @@ class CampaignRun:
     def add(self, row: ResultRow) -> SignatureBucket | None:
         """Count a run or rerun. Return its bucket if the row created it."""
         self.started = self.started or row.started
+        for tracker in self.trackers:
+            tracker.learn_name(row)
         if not isinstance(row, RerunRow):
             return self.tally.add(row)
         self.reruns.append(row)

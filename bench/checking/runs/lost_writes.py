@@ -230,17 +230,23 @@ def _reclassified(verdict: Verdict, rename: Callable[[Evidence], Evidence]) -> V
     if not evidence:
         return verdict
     if evidence[0].anomaly in (*MAYBE_STALE, VANISHED):
-        evidence.sort(key=lambda item: (item.anomaly != LOST, item.formerly != LOST))
+        evidence.sort(key=lambda item: (item.anomaly != LOST, _as_missed_write(item).anomaly != LOST))
     old, new = (f"{anomaly_name(item.anomaly)}{on_key(item.key)}" for item in (verdict.evidence[0], evidence[0]))
     return replace(verdict, evidence=tuple(evidence), reason=verdict.reason.replace(old, new, 1))
 
 
 def _renamed(evidence: Evidence, rename: Callable[[Evidence], Evidence]) -> Evidence:
-    """The read of a vanished write only changes its former name, unless it gives way to another counterexample."""
-    if evidence.vanished is None:
-        return rename(evidence)
-    renamed = rename(replace(evidence, anomaly=evidence.formerly, formerly="", vanished=None))
-    return replace(evidence, formerly=renamed.anomaly) if renamed.operations == evidence.operations else renamed
+    """The read of a vanished write only changes its `missed_as`, unless it gives way to another counterexample."""
+    renamed = rename(_as_missed_write(evidence))
+    if evidence.vanished is None or renamed.operations != evidence.operations:
+        return renamed
+    return replace(evidence, vanished=replace(evidence.vanished, missed_as=renamed.anomaly))
+
+
+def _as_missed_write(evidence: Evidence) -> Evidence:
+    """Name the read of a vanished write after the operation that missed that write."""
+    vanished = evidence.vanished
+    return evidence if vanished is None else replace(evidence, anomaly=vanished.missed_as, vanished=None)
 
 
 def _with_verdicts(stage: Verdicts, verdicts: Iterable[Verdict]) -> Verdicts:

@@ -77,27 +77,21 @@ def with_anomaly(
     classify = unnamed if related is None else model.anomaly
     forms = tuple(weakened(each) if each.index in evidence.optional else each for each in evidence.operations)
     anomaly, explaining = classify(culprit, forms, related or ())
-    # The name that earlier releases gave this violation, or "" if it is the same. Campaigns need it to recognize their
-    # stored failure groups.
-    former_name = UNNAMED if kind_of(model) == "counter" and anomaly != UNNAMED else ""
 
     # 2. Look for failed writes that would explain the violation. They change the name only if their input was seen.
     suspects = _explaining_failures(model, operations, evidence, clock) if try_failed_writes else ()
     if visible_failures := _with_returned_input(model, operations, evidence, suspects):
         anomaly, explaining = FAILED_WRITE_VISIBLE, visible_failures
-    elif suspects and anomaly != FAILED_WRITE_VISIBLE:
-        former_name = FAILED_WRITE_VISIBLE
-        # These suspects are unproven, so show them only if there is no better explanation.
-        if anomaly == UNNAMED:
-            explaining = (*explaining, *suspects)
+    elif anomaly == UNNAMED and suspects:  # They are unproven, so show them only if there is no better explanation.
+        explaining = (*explaining, *suspects)
     elif anomaly == UNNAMED and model.access is not None and try_failed_writes:
         # `_explaining_failures` skips registers, which have their own search.
         suspects = explaining_failed_writes(model, operations, culprit, clock)
-        former_name = FAILED_WRITE_VISIBLE if len(suspects) == 1 else ""
         explaining = (*explaining, *suspects[-MAX_DISPLAYED_FAILURES:])
 
     # 3. Attach the details for the report.
-    named = replace(evidence, anomaly=anomaly, formerly=former_name)
+    is_unproven = bool(suspects) and anomaly != FAILED_WRITE_VISIBLE
+    named = replace(evidence, anomaly=anomaly, suspects_failed_write=is_unproven)
     for operation in explaining:
         named = _with_operation(model, operations, named, operation, clock)
     states = tuple(sorted(map(model.describe_state, states_before(model, named, clock))))

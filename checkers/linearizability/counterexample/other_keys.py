@@ -17,8 +17,7 @@ ANOTHER_KEY: Final = "value of another key"
 def with_other_keys(evidence: Evidence, history: History) -> Evidence:
     """Refine the anomaly's name if the unexpected value belongs to a different key."""
     if evidence.anomaly == UNWRITTEN and write_to_another_key(history, evidence):
-        # `formerly` is the name in earlier releases, by which campaigns recognize their stored failure groups.
-        return replace(evidence, anomaly=ANOTHER_KEY, formerly=UNWRITTEN)
+        return replace(evidence, anomaly=ANOTHER_KEY)
     return evidence
 
 

@@ -33,7 +33,7 @@ Sources = Callable[[Operation], Sequence[Operation]]
 
 def with_vanished_write(model: Model, history: History, evidence: Evidence, clock: Deadline) -> Evidence:
     """Rename a missed write if the violation disappears with the reads of unacknowledged writes that never reappear."""
-    if evidence.anomaly not in (UNDECIDED, LOST) or evidence.formerly or len(history) > MAX_OPERATIONS:
+    if evidence.anomaly not in (UNDECIDED, LOST) or evidence.suspects_failed_write or len(history) > MAX_OPERATIONS:
         return evidence
     culprit = evidence.culprit_operation
     if culprit is None or all(each.outcome != "info" for each in evidence.operations):
@@ -48,7 +48,7 @@ def with_vanished_write(model: Model, history: History, evidence: Evidence, cloc
 
     shown = {each.index for each in evidence.operations}
     pairs = (
-        VanishedWrite(write.index, read.index)
+        VanishedWrite(write.index, read.index, missed_as=evidence.anomaly)
         for read in completed
         if read.index in shown and read in reads
         for write in sources(read)
@@ -65,7 +65,7 @@ def with_vanished_write(model: Model, history: History, evidence: Evidence, cloc
     ]
     if choose.decide(model, relevant(model, others), clock.within(CONFIRMATION_BUDGET)).validity is not Validity.VALID:
         return evidence
-    return replace(evidence, anomaly=VANISHED, formerly=evidence.anomaly, vanished=pair)
+    return replace(evidence, anomaly=VANISHED, vanished=pair)
 
 
 def _sources(model: Model, operations: Sequence[Operation]) -> Sources:

@@ -20,7 +20,7 @@ from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Outcome, Value
 from splitbrain.reports.counterexample.explain import explain
 from splitbrain.reports.model.checked_run import CheckedRun
-from splitbrain.reports.model.failure import cause, cause_formerly, failure_of
+from splitbrain.reports.model.failure import cause, failure_of
 from splitbrain.reports.trace.from_history import trace_of_history
 
 REFUSED: Sequence[Step] = [
@@ -75,7 +75,7 @@ def test_a_refused_write_is_suggested_only_if_it_alone_explains_the_response() -
         steps, flaw = with_refusals(draw)
         history = build(steps)
         for evidence in verdict_of(history).evidence:
-            if evidence.anomaly != "not linearizable" and not evidence.formerly:
+            if evidence.anomaly != "not linearizable" and not evidence.suspects_failed_write:
                 continue
             end = max(each.completed or 0 for each in evidence.operations)
             before = [each for each in history.operations if each.invoked < end]
@@ -86,10 +86,10 @@ def test_a_refused_write_is_suggested_only_if_it_alone_explains_the_response() -
             assert not has_order(served)
             assert all(has_order([*served, each]) for each in blamed)
             assert evidence.anomaly == "not linearizable"
-            assert (evidence.formerly == "refused, yet visible") == (len(blamed) == 1)
+            assert evidence.suspects_failed_write == bool(blamed)
             if flaw == "applies":  # The write that was applied explains everything, so some write must be blamed.
                 assert blamed, steps
-            seen[f"{flaw}: {evidence.formerly}"] += 1
+            seen[f"{flaw}: {len(blamed) == 1}"] += 1
     assert min(seen.values()) >= 5, seen
     assert len(seen) == 4, seen
 
@@ -237,7 +237,6 @@ def row_of(history: History) -> ResultRow:
     return replace(
         row,
         cause=cause(run),
-        formerly=cause_formerly(run),
         origin=failure.origin,
         failure=failure.name,
         failed_operation="read",
@@ -252,8 +251,7 @@ def test_a_known_stale_read_never_hides_a_witnessed_loss(known: str) -> None:
     assert (len(tally.buckets), tally.failures) == (1, 0)
     lost = row_of(history_with_restart(OVERWRITTEN))
     tally.add(lost)
-    tally.add(replace(lost, formerly="linearizable: stale read, of read"))  # as release 0.8 stored it
-    assert (len(tally.buckets), tally.failures) == (2, 2)
+    assert (len(tally.buckets), tally.failures) == (2, 1)
 
 
 @pytest.mark.parametrize("known", ["lost write", "linearizable: lost write, of read"])

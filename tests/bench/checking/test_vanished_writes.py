@@ -6,12 +6,11 @@ from itertools import permutations
 from random import Random
 
 import pytest
-from msgspec.structs import replace
 from samples.handmade import MS, Step, build, record
 from traces import traced_run
 
 from splitbrain import Fault, Request, Test
-from splitbrain.bench.campaign.execution.row import ResultRow
+from splitbrain.bench.campaign.execution.row import FailureFields, ResultRow
 from splitbrain.bench.campaign.grouping.signature import FailureSignature
 from splitbrain.bench.campaign.grouping.tally import Tally
 from splitbrain.bench.checking.runs.lost_writes import reclassify_by_final_reads, reclassify_for_single_server
@@ -24,7 +23,7 @@ from splitbrain.histories.event import NemesisEvent
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 from splitbrain.reports.model.checked_run import CheckedRun
-from splitbrain.reports.model.failure import cause, cause_formerly, failure_of
+from splitbrain.reports.model.failure import failure_of
 from splitbrain.reports.terminal.brief import verdict_line
 from splitbrain.reports.trace.from_history import summary_of_history
 
@@ -60,7 +59,7 @@ def run_of(calls: Sequence[Call]) -> CheckedRun:
 
 
 @pytest.mark.parametrize(
-    ("calls", "name", "formerly"),
+    ("calls", "name", "missed_as"),
     [
         (UNWITNESSED, VANISHED, UNDECIDED),
         (WITNESSED, VANISHED, LOST),
@@ -77,10 +76,10 @@ def run_of(calls: Sequence[Call]) -> CheckedRun:
         *("an acknowledged write is missed too", "an update built on it", "an acknowledged append is missed too"),
     ],
 )
-def test_the_name_requires_that_no_acknowledged_write_is_missed(calls, name, formerly):
+def test_the_name_requires_that_no_acknowledged_write_is_missed(calls, name, missed_as):
     [evidence] = verdict_of(sequential(calls)).evidence
-    assert (evidence.anomaly, evidence.formerly) == (name, formerly)
-    assert evidence.vanished == (VanishedWrite(write=1, read=2) if name == VANISHED else None)
+    assert evidence.anomaly == name
+    assert evidence.vanished == (VanishedWrite(write=1, read=2, missed_as=missed_as) if name == VANISHED else None)
 
 
 def test_a_write_that_was_still_running_at_the_end_has_not_vanished():
@@ -180,10 +179,10 @@ def test_the_table_of_python_nodes_marks_the_read_at_the_deposed_primary(tmp_pat
     assert failed.record.story.main_rows[-1].cells.place == "c2"
 
 
-def test_a_restart_of_the_only_server_changes_the_former_name():
+def test_a_restart_of_the_only_server_shows_that_the_vanished_write_was_lost():
     history = sequential(UNWITNESSED, restart(26))
     [verdict] = reclassify_for_single_server(Verdicts((verdict_of(history),)), history).verdicts
-    assert (verdict.evidence[0].anomaly, verdict.evidence[0].formerly) == (VANISHED, LOST)
+    assert (verdict.evidence[0].anomaly, verdict.evidence[0].vanished.missed_as) == (VANISHED, LOST)
 
 
 def test_the_name_does_not_hide_an_acknowledged_write_that_the_final_reads_miss():
@@ -196,15 +195,12 @@ def test_the_name_does_not_hide_an_acknowledged_write_that_the_final_reads_miss(
 
 
 def row_of(calls: Sequence[Call]) -> ResultRow:
-    run = run_of(calls)
-    failure = failure_of(run)
     row = ResultRow(number=0, system="store", workload="register", faults="kill", seed=1, grade="invalid")
-    texts = {"cause": cause(run), "formerly": cause_formerly(run), "failed_operation": failure.operation}
-    return replace(row, origin=failure.origin, failure=failure.name, **texts)
+    return row.named_after(FailureFields.of(failure_of(run_of(calls))))
 
 
 def acknowledged(calls: Sequence[Call]) -> list[Call]:
-    """Return calls whose failure has the name that release 0.12 gave to `calls`."""
+    """Return calls whose failure is named after the operation that misses the write."""
     return [(*call[:3], "ok") for call in calls]
 
 
@@ -215,7 +211,7 @@ def is_hidden(calls: Sequence[Call], pattern: str) -> bool:
 
 
 @pytest.mark.parametrize("calls", [UNWITNESSED, WITNESSED], ids=["unwitnessed", "witnessed"])
-def test_patterns_campaigns_and_regression_tests_of_the_former_name_still_match(calls):
+def test_patterns_campaigns_and_regression_tests_for_the_missed_write_match_too(calls):
     former = acknowledged(calls)
     patterns = (STALE, LOST, UNDECIDED, "store: stale*", "linearizable: lost write, of read", "stale read, seen by get")
     assert [is_hidden(calls, each) for each in patterns] == [is_hidden(former, each) for each in patterns]

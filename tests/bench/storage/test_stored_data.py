@@ -122,9 +122,10 @@ def test_a_stored_invariant_group_is_recognized_after_its_message_was_reworded()
         campaign = CampaignRun(directory, read_metadata(directory), read_failure_db(directory))
     stored = next(row for row in read_rows(directory) if row.found_by)
     today = replace(stored, origin=Origin(stored.name, "a reason"), cause=f"{stored.name}: in other words")
+    # The stored invariant is broken too, but later than another one.
     other = replace(today, origin=Origin("another-invariant"), cause="another-invariant: in other words")
     # With `--fail-on`, a run whose invariant is ignored has the name of its anomaly.
-    ignored = replace(other, origin=Origin("linearizable", "stale read"), formerly=today.cause)
+    ignored = replace(other, origin=Origin("linearizable", "stale read"), ignored=("ignored: the invariant",))
     assert [campaign.add(row).new for row in (today, ignored, other)] == [False, False, True]
 
 

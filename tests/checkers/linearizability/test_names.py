@@ -89,7 +89,7 @@ def test_a_failed_write_is_named_only_if_its_value_is_returned() -> None:
     twice = (0, "push", 7, "!"), (0, "push", 7, None), (1, "pop", None, 7), (1, "pop", None, 7)
     assert explain_violation("stack", *twice)[0].anomaly != "refused, yet visible"
     evidence, _ = explain_violation("counter", (0, "inc", None, "!"), (0, "inc", None, 1), (1, "read", None, 2))
-    assert (evidence.anomaly, evidence.formerly, evidence.context) == ("not linearizable", "refused, yet visible", {0})
+    assert (evidence.anomaly, evidence.suspects_failed_write, evidence.context) == ("not linearizable", True, {0})
 
 
 def test_a_null_result_is_not_shown_as_ok() -> None:

@@ -12,7 +12,7 @@ from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.data_types.durability import LAGGING, MISSING, DurableWrites
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.reports.model.checked_run import CheckedRun
-from splitbrain.reports.model.failure import anomaly_of, cause_formerly, failure_of
+from splitbrain.reports.model.failure import anomaly_of, failure_of
 
 
 def checked(*replicas: str, server_count: int = 3) -> CheckedRun:
@@ -57,10 +57,7 @@ def test_a_known_lag_hides_no_loss(pattern: str, matches: list[bool]) -> None:
     for result in checked("xy", "", ""), checked("x", "", ""):
         failure = failure_of(result)
         assert failure is not None
-        assert failure.has_key(f"durable-writes: {MISSING}")
-        signature = FailureSignature(
-            "store", None, failure.origin, cause=failure.cause, formerly=cause_formerly(result)
-        )
+        signature = FailureSignature("store", None, failure.origin, cause=failure.cause)
         known[signature.key] = is_known(signature, failure.name, ["store"], [pattern])
     assert list(known.values()) == matches
 

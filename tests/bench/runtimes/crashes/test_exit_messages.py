@@ -10,7 +10,6 @@ from splitbrain.bench.runtimes.adapters.log_summary import last_log_lines
 from splitbrain.bench.runtimes.crashes.crash import error_and_tail_lines, origin_of_exit
 from splitbrain.reports.formatting.crash_text import quoted_log, with_fatal_line
 from splitbrain.reports.model.failure import Failure, failure_of_crash
-from splitbrain.reports.model.origin import CRASH, Origin
 from splitbrain.reports.model.record import Crash
 
 ERLANG = {path.stem: path.read_text() for path in sorted(Path(__file__).with_name("captured_exits").iterdir())}
@@ -57,16 +56,10 @@ def test_erlang_crashes_are_grouped_by_their_reason(exit_with):
     assert exit_with(segment).origin == exit_with(segment.replace("17", "4")).origin
 
 
-def test_another_exit_does_not_join_a_stored_group_without_a_reason(exit_with):
-    assert not exit_with("FATAL the log is torn\n").has_key("crash: exit code 1")
-
-
 @pytest.mark.parametrize("name", ERLANG)
-def test_an_erlang_crash_is_recognized_as_release_0_12_stored_it(name, exit_with):
+def test_a_pattern_for_its_exit_code_matches_an_erlang_crash(name, exit_with):
     failure = exit_with(ERLANG[name])
     signature = FailureSignature("kv", None, failure.origin)
-    assert FailureSignature("kv", None, Origin(CRASH, error="exit code 1")).key in signature.keys
-    assert failure.has_key("crash: exit code 1")
     assert is_known(signature, failure.name, ["kv"], ["crash: exit code 1*"])
 
 
