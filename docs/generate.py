@@ -22,7 +22,7 @@ from splitbrain.bench.cli.commands import COMMANDS, cli
 from splitbrain.bench.cli.new import TEMPLATES
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.definition.test import OPTIONS, Arguments
-from splitbrain.bench.runner.preparation import prepare
+from splitbrain.bench.pipeline.preparation import prepare
 from splitbrain.checkers.anomaly_names import ANOMALIES, anomaly_name
 from splitbrain.checkers.transactions.levels import DEFINITIONS as LEVELS
 from splitbrain.nemesis.family import FAMILIES

@@ -16,7 +16,7 @@ import splitbrain
 from splitbrain import check
 from splitbrain.bench.cli.campaign_file import read
 from splitbrain.bench.definition.catalogue import PROGRAMS, SYSTEMS, system
-from splitbrain.bench.runner.preparation import prepare
+from splitbrain.bench.pipeline.preparation import prepare
 from splitbrain.nemesis.family import FAMILIES
 from splitbrain.nemesis.fault import TriggerEvent
 from splitbrain.nemesis.faults.links import MESSAGE_SHAPES

@@ -20,15 +20,15 @@ ORDERS = {
     "": ("errors", "support", *LAYERS),
     "reports": ("formatting", "events", "counterexample", "model", "metrics", "terminal", "traffic", "trace", "html"),
     "bench": (
-        *("exit_codes", "verdict_guard", "definition", "workloads", "runtimes", "applications", "storage", "checking"),
-        *("recorder", "runner", "walks", "time_budget", "diagnosis", "pipeline"),
+        *("exit_codes", "verdict_guard", "definition", "workloads", "runtimes", "applications", "setup", "storage"),
+        *("checking", "recorder", "runner", "walks", "time_budget", "diagnosis", "pipeline"),
         *("secondary_failures", "investigation", "date_fallback"),
         *("shrinking", "search", "regression", "model_checking", "campaign"),
         *("labs", "kits", "testing", "web", "cli"),
     ),
     "bench.pipeline": (
-        *("slow_run", "run_writer", "execution", "traced_rerun", "run_result", "run_settings", "replay_check"),
-        *("run_analysis", "run"),
+        *("steering", "preparation", "slow_run", "run_writer", "execution", "traced_rerun", "run_result"),
+        *("run_settings", "replay_check", "run_analysis", "run"),
     ),
     "bench.campaign": (
         "execution",
@@ -272,7 +272,7 @@ def test_no_runtime_import_cycles() -> None:
         package = ".".join(("splitbrain", *name_of(path)[:-1]))
         for name in runtime_imports(path, package):
             graph.add_edge(importer, name if name in modules else name.rpartition(".")[0])
-    call_time_import = ("splitbrain.bench.runner.preparation", "splitbrain.bench.runner.suite_length")
+    call_time_import = ("splitbrain.bench.pipeline.preparation", "splitbrain.bench.runner.suite_length")
     assert graph.has_edge(*call_time_import)
     assert not [cycle for cycle in networkx.strongly_connected_components(graph) if len(cycle) > 1]
 

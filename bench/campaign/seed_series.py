@@ -24,8 +24,8 @@ from splitbrain.support.processor_time import processor_time
 from ..definition.catalogue import SYSTEMS
 from ..pipeline.run import Progress, RunResult
 from ..pipeline.slow_run import explaining_slow_run
-from ..runner.preparation import provenance_of
 from ..runtimes.registry import runtime_kind_for
+from ..setup.setup import setup_of
 from ..storage.run_directory import run_path
 from .execution.early_verdicts import EarlyVerdicts
 from .execution.forecast import Outlook
@@ -115,7 +115,7 @@ class SeriesRunner:
     def _run(self) -> None:
         remaining = self._jobs()
         if self._processes > 1 and self._series.seeds != 1 and runtime_kind_for(self._first.test).is_expensive:
-            provenance_of(self._first.test)  # Raises for bad options and missing programs, as a first run would.
+            setup_of(self._first.test).provenance()  # Raises for missing programs, as a first run would.
             self._run_in_workers(remaining)
             return
         for job in remaining:

@@ -21,11 +21,11 @@ from ..definition.recorded_walk import is_reduced
 from ..definition.test import Test
 from ..diagnosis.divergence import RunObservation, divergence
 from ..pipeline.run import RunResult
-from ..runner.preparation import provenance_of
 from ..runner.replay_command import replay_command
 from ..runtimes.provenance import differences, host_changes
 from ..runtimes.registry import runtime_kind_for
 from ..secondary_failures import saved_secondary_failures
+from ..setup.setup import setup_of
 from ..shrinking.checkpoint import read_checkpoint
 from ..storage.file_names import SHRUNK_DIR
 from ..storage.run_directory import Results, read_cost, read_results, with_saved_key_events
@@ -111,7 +111,7 @@ def _is_reproduced(result: RunResult, stored: Results) -> bool:
 
 def _how_it_differs(path: Path, rerun: RunResult) -> str:
     recorded = load_stored_test(path).provenance
-    current = provenance_of(rerun.test)
+    current = setup_of(rerun.test).provenance()
     summary = f"a rerun behaved differently (verdict: {verdict_name(rerun.record.grade)})."
     changes = [*differences(recorded, current), *host_changes(recorded, current)]
     details = divergence(RunObservation.stored(path), RunObservation(rerun.history.operations), changes)

@@ -8,12 +8,12 @@ from splitbrain.support import output_file
 from splitbrain.support.interrupts import INTERRUPTS
 from splitbrain.support.units import MILLISECOND
 
+from ..pipeline.preparation import prepare, stored_plan
 from ..pipeline.run_writer import report_of
 from ..pipeline.traced_rerun import traced_run
-from ..runner.preparation import prepare
 from ..runtimes.registry import runtime_kind_for
 from ..storage.file_names import REPORT
-from ..storage.run_directory import read_plan, read_record, wrap_os_errors
+from ..storage.run_directory import read_record, wrap_os_errors
 from .recorded_runs import load_stored_test
 from .terminal import announce
 
@@ -28,7 +28,7 @@ def add_trace(directory: Path, since: int) -> None:
     if record is None or not (record.is_complete and runtime_kind_for(recorded.test).is_deterministic):
         raise UsageError("only a complete simulated run can be traced afterward: see its report and logs")
     announce("rerunning to record the trace")
-    prepared = prepare(recorded.test, read_plan(directory))
+    prepared = prepare(recorded.test, stored_plan(recorded.test, directory))
     run = traced_run(prepared, recorded, record, max(0, since - MILLISECOND))
     assert run.trace is not None
     page = report_of(prepared.test, run, prepared.workload.checkers)

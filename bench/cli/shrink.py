@@ -32,12 +32,12 @@ from ..pipeline.run import RunResult
 from ..pipeline.run_writer import results_of
 from ..regression.regression_test import regression_test_source
 from ..regression.stored_test import run_stored
-from ..runner.preparation import provenance_of, resolve
 from ..runner.progress import Progress
 from ..runner.replay_command import replay_command
 from ..runtimes.provenance import release_mismatch
 from ..runtimes.registry import runtime_kind_for
 from ..secondary_failures import secondary_failure_lines
+from ..setup.setup import setup_of
 from ..shrinking.checkpoint import save_original
 from ..shrinking.history import smallest
 from ..shrinking.shrinker import renumbered, size_of
@@ -108,7 +108,7 @@ def command(recorded: str | None, emit_test: Path | None, runs_dir: Path, budget
         unshrunk = run_stored(
             with_choices(test),
             run_first=partial(rerun_saved, path=path, time_budget=investigation.time_budget, progress=progress),
-            has_controls=needs_controls(read_record(path), is_changed=provenance_of(test) != stored.provenance),
+            has_controls=needs_controls(read_record(path), is_changed=setup_of(test).provenance() != stored.provenance),
             runs_dir=runs_dir,
         ).result
         if unshrunk.record.unconfirmed_failure and not unshrunk.found_by:
@@ -205,7 +205,7 @@ def _save_without_rerun(shrinker: StoredRunShrinker, directory: Path) -> RunResu
 def _shrink_history(path: Path, test: Test, runs: Path, budget: Budget) -> Output:
     """Reduce a real-time run's history to a counterexample, and save and print it."""
     history = load(path / HISTORY)
-    _, workload = resolve(test)
+    workload = setup_of(test).workload
     with reporter(f"shrinking the history of {test.system}") as progress:
         progress(Progress("judging", 0, len(history)))
         *_, checked = check_in_stages(history, workload.checkers, budget, requested=True)

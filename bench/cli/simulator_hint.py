@@ -11,7 +11,7 @@ from splitbrain.reports.terminal.line import Line
 from ..definition.defaults import defaults_of
 from ..definition.test import Test
 from ..exit_codes import INVALID, exit_code_for
-from ..runner.preparation import prepare
+from ..pipeline.preparation import prepare
 from ..runner.replay_command import command
 from ..runtimes.registry import runtime_kind_for
 
@@ -26,7 +26,7 @@ def simulator_hint(test: Test, record: RunRecord) -> list[Line]:
         simulated = replace(simulated, rate=defaults_of(test.system, test.workload, "simulated").get("rate"))
     with suppress(SplitbrainError):
         # Raises if the simulator does not support the test.
-        prepare(simulated, None, pcap=False, keep_data=False)
+        prepare(simulated)
         if (words := command(simulated)).startswith("splitbrain run"):  # not a line of Python
             return [Line(f"To find a failure that replays and shrinks: {words} --until-failure", "dim")]
     return []

@@ -15,9 +15,8 @@ from splitbrain.systems.traits import clients_choose_server
 
 from ..definition.catalogue import STALE_READS
 from ..definition.test import Test
-from ..runner.fault_phase import contacts_of
-from ..runner.preparation import resolve
 from ..runner.replay_command import command
+from ..setup.setup import setup_of
 
 
 def stale_read_hint(test: Test, violation: Violation | None, effects: Sequence[Effect]) -> list[Line]:
@@ -31,8 +30,8 @@ def stale_read_hint(test: Test, violation: Violation | None, effects: Sequence[E
     with suppress(SplitbrainError):
         # Drop the fault schedule and the early stop that a search may have set for this particular run.
         tolerant = replace(test, workload=STALE_READS, plan=None, options=options, heal_on_violation=False)
-        system, _ = resolve(tolerant)
-        if clients_choose_server(system) or len({*contacts_of(test, system)}) < 2:
+        setup = setup_of(tolerant)
+        if clients_choose_server(setup.system) or len({*setup.contacts}) < 2:
             return []
         if "splitbrain run" in (words := command(tolerant)):  # not a line of Python
             return [Line(f"If stale reads are by design, look for lost writes: {words} --until-failure", "command")]

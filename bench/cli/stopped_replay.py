@@ -15,8 +15,8 @@ from splitbrain.support.units import SECOND
 from ..definition.test import Test
 from ..diagnosis.divergence import RunObservation
 from ..diagnosis.snapshot import Snapshot, take_snapshot
-from ..runner.preparation import prepare
-from ..storage.run_directory import CAPTURE, DATA, LOGS, read_plan, read_record
+from ..pipeline.preparation import prepare, stored_plan
+from ..storage.run_directory import CAPTURE, DATA, LOGS, read_record
 from .json_output import Output
 from .terminal import display_path, reporter, show
 
@@ -29,7 +29,8 @@ def replay_until(
     moment = at if at == "crash" else f"{at / SECOND:.9f}".rstrip("0").rstrip(".") + "s"
     folder = beside.with_name(f"{beside.name}-at-{moment}")  # For example, `c8dfa8ae7e38-at-2.5s`.
     with reporter(label) as progress:
-        snapshot = take_snapshot(prepare(test, read_plan(recorded), pcap=pcap), stop, folder, progress, pcap=pcap)
+        prepared = prepare(test, stored_plan(test, recorded), pcap=pcap)
+        snapshot = take_snapshot(prepared, stop, folder, progress, pcap=pcap)
     before = {operation.index: operation for operation in RunObservation.stored(recorded).operations}
     # Operations that are pending at the stop would differ from the recording, so compare only successful ones.
     succeeded = [operation for operation in snapshot.history.operations if operation.outcome == "ok"]

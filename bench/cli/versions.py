@@ -11,7 +11,6 @@ from msgspec.structs import replace
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.errors import ContractError, UsageError
-from splitbrain.nemesis.fault import Fault
 from splitbrain.nemesis.plan import Plan
 from splitbrain.reports.formatting.labels import verdict_name
 from splitbrain.reports.formatting.text import printable
@@ -27,18 +26,19 @@ from ..checking.command_result import result_of
 from ..definition.recorded_walk import is_reduced
 from ..definition.test import Test
 from ..exit_codes import INVALID, NOT_A_PASS, VALID, worst
+from ..pipeline.preparation import plan_of, stored_plan
 from ..pipeline.run import Recording, run
 from ..regression.needs import further_chances, unmet_need
 from ..regression.stored_test import Assessment, run_controlled, run_stored
 from ..regression.variations import FIRST_SEED, variation
-from ..runner.preparation import plan_of, resolve
 from ..runner.replay_command import command as command_of
 from ..runner.replay_command import replay_command
 from ..runner.search_command import search_command
 from ..runtimes.adapters.programs import find, versions
 from ..runtimes.provenance import release_mismatch
 from ..runtimes.registry import runtime_kind_for
-from ..storage.run_directory import read_checkers, read_plan, read_record, read_recorded, run_path
+from ..setup.setup import setup_of
+from ..storage.run_directory import read_checkers, read_record, read_recorded, run_path
 from .common_options import budget, runs_dir
 from .help import Command
 from .option_types import integer_option
@@ -82,7 +82,7 @@ def command(
     failed = _failed_record(path)
     checks = failed_checks(failed, read_checkers(path, "invalid"))
     needs = failed.tested.needs if failed.tested else ()
-    plan = read_plan(path)
+    plan = stored_plan(stored.test, path)
     tallies = [VersionTally(label) for label in tests]
     is_interrupted = False
     try:
@@ -127,10 +127,10 @@ def command(
     return worst([result.exit_code, NOT_A_PASS if unmet or mismatch or is_interrupted else VALID])
 
 
-def _run(test: Test, attempt: int, plan: Plan | tuple[Fault, ...] | None, runs_dir: Path, budget: Budget) -> Assessment:
+def _run(test: Test, attempt: int, plan: Plan | None, runs_dir: Path, budget: Budget) -> Assessment:
     """Run a version with the recorded `plan`. A simulated run is varied after the first attempt."""
     if attempt > 1 and runtime_kind_for(test).is_deterministic:  # The same run again would show nothing new.
-        test = variation(test if test.requests else replace(test, plan=plan_of(test)), FIRST_SEED + attempt)
+        test = variation(test if test.requests else replace(test, plan=plan_of(setup_of(test))), FIRST_SEED + attempt)
         plan = None
     directory = run_path(runs_dir, CAMPAIGN, test)
     recording = Recording(plan, replay_command(directory) if test.plan else command_of(test))
@@ -154,12 +154,9 @@ def _require_evidence(tally: VersionTally, checks: Collection[str], needs: Seque
 
 def _tests(test: Test, binaries: Sequence[str], name: str | None) -> dict[str, Test]:
     """Return one test per binary, by a label that includes the program's reported version."""
-    database = resolve(test)[0].database
-    if (
-        database is None
-        or not runtime_kind_for(test).capabilities(test).is_local
-        or not (programs := programs_of(database))
-    ):
+    setup = setup_of(test)
+    database = setup.system.database
+    if database is None or not setup.kind.capabilities(test).is_local or not (programs := programs_of(database)):
         raise UsageError(
             f"{test.system} has no real servers that Splitbrain starts on this machine: use `splitbrain replay`"
         )

@@ -71,6 +71,11 @@ def with_steps(test: Test, steps: tuple[WalkStep, ...]) -> Test:
     return replace(test, plan=Plan((), Outline(test.time), steps=steps))
 
 
+def walk_length(plan: Plan) -> int:
+    """The number of steps of a walk or of its recording, and at least 1."""
+    return max(1, len(plan.steps or plan.hint or plan.walk or plan.narrow or plan.combined))
+
+
 def repeats_walk(test: Test) -> bool:
     return test.plan is not None and bool(test.requests) and test.faults != NONE and not test.schedule
 

@@ -6,25 +6,22 @@ import networkx as nx
 
 from splitbrain.errors import ContractError, UsageError
 from splitbrain.histories.event import Invocation
-from splitbrain.nemesis.plan import Plan
 from splitbrain.reports.model.record import RunRecord
 from splitbrain.reports.trace.steps import Step
 
 from ..checking.runs.live_check import LiveChecker
-from ..definition.test import Test
-from ..runner.preparation import prepare
-from ..runtimes.registry import runtime_kind_for
+from ..runner.prepared_run import PreparedRun
 from .rerun import replay_with_steps
 
 
-def happens_before(test: Test, plan: Plan, record: RunRecord) -> nx.DiGraph[int]:
+def happens_before(prepared: PreparedRun, record: RunRecord) -> nx.DiGraph[int]:
     """Repeat a run with every step recorded, and return the graph that `RunResult.happens_before` describes."""
+    test = prepared.test
     # Steps can be recorded only for Python nodes in this process.
-    if runtime_kind_for(test).inspect is None:
+    if prepared.kind.inspect is None:
         raise UsageError("happens_before() needs a simulated run of Python nodes or services: read its trace instead")
     if record.grade == "interrupted":
         raise UsageError("happens_before() needs a complete run, but this one was interrupted: run the test again")
-    prepared = prepare(test, plan)
     live_checker = (
         LiveChecker(prepared.workload.checkers, bool(prepared.system.monitors)) if test.stop_on_violation else None
     )

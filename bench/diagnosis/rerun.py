@@ -12,7 +12,6 @@ Each opens a runtime, creates a `Runner`, and calls `drive`, the main loop of a 
 asyncio loop, so that the run can start its own. A live checker stops the rerun where it stopped the original.
 """
 
-import dataclasses
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, closing, suppress
 from dataclasses import dataclass, replace
@@ -31,10 +30,10 @@ from ..checking.runs.live_check import LiveChecker
 from ..runner.main_loop import EventRecorder, drive, live_checker_for
 from ..runner.operation_times import narrowed
 from ..runner.prepared_run import PreparedRun
+from ..runner.runner import Runner
 from ..runtimes.kind import RuntimeConfig
 from ..runtimes.nested_loop import own_loop
 from ..runtimes.runtime import InspectedRuntime, RuntimeRecord
-from ..walks.runners import runner_of
 from .divergence import RunObservation, divergence
 lazy from ..runtimes.tracer.lines.recorder import LineRecording
 
@@ -69,7 +68,7 @@ def replay_with_steps(
         _open_runtime(prepared, observed=True) as runtime,
     ):
         runtime.observe_states(windows, check_limits)
-        runner = runner_of(prepared, events)
+        runner = Runner(prepared, events)
         if drive(runner, runtime, live_checker, lambda _: check_limits(), prepared).interrupted:
             raise KeyboardInterrupt  # Only Ctrl-C interrupts a simulation.
         on_end(runtime)
@@ -104,7 +103,7 @@ def replay_programs(
     if lines is not None:
         config = replace(config, trace=True, line_recorder=lines.recorder)
     with closing(EventRecorder(None, live_checker)) as events, own_loop(), prepared.kind.open(config) as runtime:
-        runner = runner_of(dataclasses.replace(prepared, test=test), events)
+        runner = Runner(prepared, events)
         if drive(runner, runtime, live_checker, None, prepared).interrupted:
             raise KeyboardInterrupt
     return runtime.record(), events.events
@@ -116,7 +115,7 @@ def run_variant(
     """Rerun with these faults and this noise up to time `until` (nanoseconds). Return the events and the summary."""
     with closing(EventRecorder(None, None)) as events, own_loop(), _open_runtime(prepared, observed=False) as runtime:
         plan = structs.replace(prepared.plan, faults=tuple(faults))
-        runner = runner_of(dataclasses.replace(prepared, plan=plan), events)
+        runner = Runner(replace(prepared, plan=plan), events)
 
         def run_until(time: int) -> bool:
             ending = drive(runner, runtime, None, None, prepared, until=time)

@@ -26,7 +26,6 @@ from ..runtimes.nested_loop import own_loop
 from ..runtimes.runtime import FatalSignal, StoppedAtSignal, StoppedProcess, TracedRuntime
 from ..runtimes.tracer.core_file import renumber_threads, thread_number
 from ..storage.run_directory import CAPTURE, DATA, LOGS, wrap_os_errors
-from ..walks.runners import runner_of
 
 CORES: Final = "cores"
 GDB_TIMEOUT_SECONDS: Final = 300
@@ -115,7 +114,7 @@ class _Replay:
 def _started(prepared: PreparedRun, config: RuntimeConfig, progress: Callable[[Progress], None]) -> Iterator[_Replay]:
     live_checker = live_checker_for(prepared, has_monitors=False)
     with closing(EventRecorder(None, live_checker)) as events, own_loop(), prepared.kind.open(config) as runtime:
-        runner = runner_of(prepared, events)
+        runner = Runner(prepared, events)
         run = partial(drive, runner, runtime, live_checker, progress, prepared)
         yield _Replay(runner, cast(TracedRuntime, runtime), events, run)
 

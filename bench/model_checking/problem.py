@@ -19,9 +19,7 @@ from ..definition.catalogue import is_solution
 from ..definition.generators import Context, Request
 from ..definition.test import Test
 from ..definition.workload import Calls
-from ..runner.preparation import resolve
-from ..runner.prepared_run import deploy
-from ..runtimes.registry import kind_of
+from ..setup.setup import Setup, setup_of
 
 LINEARIZABLE: Final = "linearizable"
 INVARIANTS: Final = "invariants"
@@ -61,9 +59,9 @@ class Problem:
 
     def __init__(self, test: Test, goals: Collection[str] = (), kinds: Collection[str] = ()) -> None:
         self.test, self.goals, self.kinds = test, goals, kinds
-        self.system, workload = resolve(test)
-        self.deployment = deploy(self.system, test)
-        self._require_copyable_nodes()
+        setup = setup_of(test)
+        _require_copyable_nodes(setup)
+        self.system, self.deployment, workload = setup.system, setup.deployment, setup.workload
 
         self.servers = tuple(self.deployment.servers)
         self.names = (*self.servers, *(f"c{thread}" for thread in range(test.clients)))
@@ -82,8 +80,8 @@ class Problem:
         self.stops_on_violation = self.monitors == self.system.monitors and (has_live_checker or bool(self.monitors))
         """Whether a run can stop at the first violation without missing a goal."""
 
-        self.fault_model = self.system.fault_model.among(self.deployment.groups)
-        tolerances = {name: self.fault_model.tolerance(group) for name, group in self.deployment.groups.items()}
+        self.fault_model = setup.fault_model
+        tolerances = {name: self.fault_model.tolerance(group) for name, group in setup.groups.items()}
         self.killable_servers = tuple(name for name in self.servers if tolerances[name].kill)
         has_link_guarantees = self.fault_model.fifo or self.fault_model.reliable
         # `cut` means that a group tolerates network faults.
@@ -128,15 +126,6 @@ class Problem:
             self.fault_model.spare is None or self.fault_model.spare(excerpts, name)
         )
 
-    def _require_copyable_nodes(self) -> None:
-        name = self.test.system
-        if kind_of(self.system, self.test).inspect is None or self.deployment.platform:
-            commands = "`splitbrain lab search`" if is_solution(name) else "`splitbrain run` or `splitbrain campaign`"
-            raise UsageError(
-                f"{name} does not run as splitbrain.Node objects here, so its state cannot be copied: "
-                f"test it with {commands}"
-            )
-
     def _sample(self, calls: Calls) -> list[Request]:
         """Generate enough requests to include the workload's rare operation types."""
         threads = tuple(range(self.test.clients))
@@ -159,3 +148,13 @@ class Problem:
         goals = self.goals or known
         self.model = model if LINEARIZABLE in goals else None
         self.monitors = tuple(monitor for monitor in monitors if INVARIANTS in goals or monitor.name in goals)
+
+
+def _require_copyable_nodes(setup: Setup) -> None:
+    name = setup.test.system
+    if setup.kind.inspect is None or setup.deployment.platform:
+        commands = "`splitbrain lab search`" if is_solution(name) else "`splitbrain run` or `splitbrain campaign`"
+        raise UsageError(
+            f"{name} does not run as splitbrain.Node objects here, so its state cannot be copied: "
+            f"test it with {commands}"
+        )

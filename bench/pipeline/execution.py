@@ -23,16 +23,15 @@ from ..checking.runs.run_metrics import RunMetrics
 from ..definition.catalogue import TESTS, has_bundled_client
 from ..definition.recorded_walk import WalkRecord
 from ..diagnosis.servers import with_contacts
-from ..runner.fault_phase import contacts_of
 from ..runner.main_loop import EventRecorder, drive, live_checker_for
 from ..runner.operation_times import narrowed
 from ..runner.prepared_run import PreparedRun
 from ..runner.progress import Progress
 from ..runner.run_record import warnings_of
+from ..runner.runner import Runner
 from ..runtimes.kind import RuntimeConfig
 from ..runtimes.nested_loop import own_loop
 from ..storage.run_directory import CAPTURE, DATA
-from ..walks.runners import runner_of
 from .run_writer import RunWriter
 from .slow_run import SlowRunWatcher
 
@@ -98,7 +97,7 @@ def execute_test(
     has_monitors = bool(system.monitors) and prepared.kind.inspect is not None
     live_checker = live_checker_for(prepared, has_monitors=has_monitors)
     with closing(EventRecorder(writer.journal, live_checker)) as events:
-        runner = runner_of(prepared, events)
+        runner = Runner(prepared, events)
 
         def report_wait(waiting_for: str) -> None:
             if runner.done or runner.has_final_state:
@@ -141,7 +140,7 @@ def execute_test(
         )
         reported_faults, chosen_faults = _faults_of(prepared, summary, bool(ending.interrupted))
         if recorded.servers is not None:
-            servers = msgspec.structs.replace(recorded.servers, groups=dict(prepared.deployment.groups))
+            servers = msgspec.structs.replace(recorded.servers, groups=dict(prepared.groups))
             if recorded.trace.transfers:  # Infer each operation's server from the traffic.
                 servers = with_contacts(servers, history, recorded.trace.transfers)
             recorded = msgspec.structs.replace(recorded, servers=servers)
@@ -159,13 +158,13 @@ def execute_test(
 
 def _with_missed_progress(finished: FinishedRun, prepared: PreparedRun) -> FinishedRun:
     """Add the liveness violations that the recovery does not check, unless it has found one."""
-    test, system, summary = prepared.test, prepared.system, finished.summary
+    summary = finished.summary
     if summary.healed_at is None:
         return finished
-    run = RunMetrics(test, system, prepared.workload, prepared.deployment, finished)
+    run = RunMetrics(prepared, finished)
     liveness = summary.liveness
     if not liveness.is_violated:
-        contacts = contacts_of(test, system) if system.database else ()
+        contacts = prepared.contacts if prepared.system.database else ()
         liveness = missed_progress(run, contacts) or finished.runtime.unfinished_operation or liveness
     elif absences := [each for each in run.after_heal if (each.started or 0) <= (liveness.since or 0)]:
         liveness = with_suspect(liveness, run, absences[-1].targets)

@@ -21,7 +21,6 @@ from ..checking.runs.replica_reads import workload_with_servers
 from ..checking.runs.run_metrics import RunMetrics
 from ..definition.test import Arguments, Test
 from ..exit_codes import VALID
-from ..runner.preparation import prepare, provenance_of
 from ..runner.prepared_run import PreparedRun
 from ..runner.progress import Progress
 from ..runner.replay_command import replay_command
@@ -29,6 +28,7 @@ from ..storage.run_directory import StoredTest
 from ..time_budget import process_tree_cpu_seconds
 from ..verdict_guard import VerdictGuard
 from .execution import ExecutedRun, execute_test
+from .preparation import prepare
 from .run_analysis import KEEPS_FAILURE, RunAnalysis
 from .run_result import RunResult
 from .run_settings import Recording, RunSettings, resolve_test, validate_arguments
@@ -194,7 +194,7 @@ def _execute(test: Test, prepared: PreparedRun, settings: RunSettings, writer: R
         _require_start_without_faults(test)
     if not finished.summary.exchanges:  # the raw requests and responses of a `store()`
         return executed
-    metrics = RunMetrics(prepared.test, prepared.system, prepared.workload, prepared.deployment, finished)
+    metrics = RunMetrics(prepared, finished)
     checkers = workload_with_servers(metrics).checkers
     reviewed = review_responses(finished, prepared.test.clients, checkers, budget_of(settings.budget))
     return replace_data(executed, finished=reviewed)
@@ -220,4 +220,4 @@ def _require_start_without_faults(test: Test) -> None:
 
 def _stored_test(prepared: PreparedRun) -> StoredTest:
     """Return the content of `test.json`: the test and the versions of its code."""
-    return StoredTest(test=prepared.test, provenance=provenance_of(prepared.test))
+    return StoredTest(test=prepared.test, provenance=prepared.provenance())

@@ -88,7 +88,7 @@ class RunAnalysis:
         self._on_progress(Progress("judging", summary.ended_at, summary.operations))
         with INTERRUPTS.deferred():
             server_count = len(prepared.deployment.servers) or prepared.test.servers  # A system may choose its own.
-            metrics = RunMetrics(prepared.test, prepared.system, prepared.workload, prepared.deployment, self._finished)
+            metrics = RunMetrics(prepared, self._finished)
         started_at = monotonic()
         for checked, interruption in _check_stages(self._finished, workload_with_servers(metrics), budget):
             with INTERRUPTS.deferred():
@@ -172,7 +172,7 @@ class RunAnalysis:
 
     def _with_required_kinds(self, record: RunRecord, checked: Verdicts) -> RunRecord:
         faults = faults_before_failure(CheckedRun(record, self._finished.history, checked.verdicts))
-        exclusion = excluding_advice(self._prepared.test, self._prepared.system, faults)
+        exclusion = excluding_advice(self._prepared, faults)
         return msgspec.structs.replace(record, required_kinds=kinds_of(faults), exclusion=exclusion)
 
     def _required_fault_count(self, record: RunRecord) -> int:

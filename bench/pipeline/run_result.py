@@ -27,9 +27,9 @@ lazy from splitbrain.reports.trace.from_history import summary_of_history
 
 from ..definition.test import Test
 from ..exit_codes import exit_code_for
-from ..runner.preparation import prepare
 from ..storage.run_directory import REPORT, run_path
 from .execution import Timing
+from .preparation import prepare
 lazy from ..diagnosis.happens_before import happens_before
 lazy from ..diagnosis.trace_rerun import TraceRerun
 lazy from .run import save_with_rerun
@@ -149,7 +149,7 @@ class RunResult:
 
         This reruns the test. Raises UsageError if the run was not simulated, and ContractError if the rerun differs.
         """
-        return happens_before(self.test, self.plan, self.record)
+        return happens_before(prepare(self.test, self.plan), self.record)
 
 
 def summarize_history(failed: CheckedRun) -> TraceSummary | None:

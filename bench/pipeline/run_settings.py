@@ -8,7 +8,6 @@ from pathlib import Path
 from splitbrain.checkers.checker import Budget
 from splitbrain.errors import UsageError
 from splitbrain.histories.argument_errors import argument_error
-from splitbrain.nemesis.fault import Fault
 from splitbrain.nemesis.plan import Plan
 from splitbrain.reports.model.record import NO_PROMISE
 from splitbrain.support.units import Duration
@@ -50,14 +49,14 @@ class Recording:
     """The input for reproducing an earlier run.
 
     Attributes:
-        plan: The fault schedule, or None to take it from the test. Releases up to 0.5 stored only the faults.
+        plan: The fault schedule, or None to take it from the test.
         command: The command that reproduces the run.
         event_log: The event hash of the saved run that is replayed, if known.
         guarantee: The `RunRecord.again` of that run, which an identical replay of external programs keeps.
         attempt_log: The event hash of an unsaved run of the same test, for replay_check.py.
     """
 
-    plan: Plan | tuple[Fault, ...] | None
+    plan: Plan | None
     command: str
     _: KW_ONLY
     event_log: str = ""
@@ -86,7 +85,7 @@ class RunSettings:
     diagnose: bool
 
     @property
-    def recorded_plan(self) -> Plan | tuple[Fault, ...] | None:
+    def recorded_plan(self) -> Plan | None:
         return None if self.recording is None else self.recording.plan
 
     def discards_pass(self, prepared: PreparedRun) -> bool:

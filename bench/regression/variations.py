@@ -33,12 +33,11 @@ from ..definition.choices import as_new_walks, stands_for_walks
 from ..definition.recorded_walk import is_reduced, repeats_walk
 from ..definition.test import Test
 from ..pipeline.run import RunResult
-from ..runner.preparation import resolve
-from ..runner.prepared_run import deploy
 from ..runtimes.registry import runtime_kind_for
 from ..search.coverage_table import CoverageTable
 from ..search.crash_points.planning import first_aim, short_run_of, with_crash_point_plan
 from ..search.risky_settings import Run, with_aim
+from ..setup.setup import setup_of
 
 
 class Counts(NamedTuple):
@@ -157,10 +156,10 @@ def _in_full(test: Test) -> Test:
     """Replace a search's short first run with a whole crash-point run. Its one fault hits few of the bug's windows."""
     if test.plan is None or test.plan.aim is None:
         return test
-    unplanned = replace(test, plan=None)
+    unplanned = setup_of(replace(test, plan=None))
     short, aim = short_run_of(unplanned), first_aim(unplanned)
     is_short = short is not None and short.plan == test.plan
-    return with_crash_point_plan(unplanned, aim, CoverageTable()) if is_short and aim else test
+    return with_crash_point_plan(unplanned.test, aim, CoverageTable()) if is_short and aim else test
 
 
 def _at_all_crash_points(test: Test, run: Run) -> Iterator[RunResult]:
@@ -213,7 +212,7 @@ def _scaled(time: int, factor: float) -> int:
 def _with_other_servers(test: Test) -> Iterator[Test]:
     """Yield the test and, if all servers are in one group, copies with the servers permuted."""
     yield test
-    groups = deploy(resolve(test)[0], test).groups
+    groups = setup_of(test).groups
     if len({*groups.values()}) > 1:
         return
     indexes = range(len(groups))

@@ -11,9 +11,8 @@ an `Undo` with the fault's id (`fault.unit`). Three kinds of faults differ:
 """
 
 import heapq
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
-from itertools import cycle, islice
 from typing import NamedTuple
 
 from splitbrain.nemesis.fault import Fault, Unit
@@ -30,13 +29,11 @@ from ..definition.generators import Generator, Limit, Stagger, TimeLimit, Timeta
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload
 from ..runtimes.actions import Action, Arm, Inject, TrackCrashPoints, Undo, WatchMoments
-from ..runtimes.registry import kind_of
 from .controllers.interface import FaultController
 from .controllers.outage import OutageController, OutageRequests
 from .controllers.plan_clock import NEVER, PlanClock
 from .controllers.scenario import ScenarioController
-from .plan_kind import Steering, plan_kind
-from .prepared_run import deploy
+from .prepared_run import PreparedRun
 from .requests.backoff import Backoff
 from .requests.key_guard import FreeKeys, GuardReads, KeyGuard
 from .requests.pending_reads import PendingReads
@@ -46,25 +43,22 @@ from .requests.suspension import WhileSuspending
 from .startup.startup_wait import StartupRequests, StartupWait
 
 
-def build_fault_phase(
-    test: Test, system: System, workload: Workload, calls: Calls, plan: Plan, steer: Callable[[Calls], Steering] | None
-) -> tuple[FaultPhase, Generator]:
+def build_fault_phase(prepared: PreparedRun, calls: Calls) -> tuple[FaultPhase, Generator]:
     """Build the fault phase, and the generator of the clients' requests during it."""
+    test, system, workload, plan = prepared.test, prepared.system, prepared.workload, prepared.plan
     outline = plan.outline
     pace = int(workload.pace(test) * outline.stretch)  # the mean time between requests, longer for a slow system
-    real_time = not kind_of(system, test).is_deterministic
+    real_time = not prepared.kind.is_deterministic
     may_set_failover = not has_verified_declaration(system)
     outages = OutageController(test, plan.faults, outline, real_time=real_time, may_set_failover=may_set_failover)
-    suspender = _thread_suspender(test, system, plan)
-    kind = plan_kind(plan)
-    guard = _key_guard(test, system, workload, calls) if kind.guards_keys else None
+    suspender = _thread_suspender(prepared)
+    guard = _key_guard(prepared, calls)
     # `FreeKeys` drops requests, which a user's workload may not tolerate.
     if guard is not None and not is_users(test.workload):
         calls = replace(calls, faults=FreeKeys(guard, calls.faults))
-    assert plan.has_walk == (steer is not None)
-    steering = steer(calls) if steer else kind.steering(test, system, workload, calls, plan)
+    steering = prepared.steer(prepared, calls) if prepared.steer else None
     observers: list[Action] = []
-    if system.fault_model.traced:  # simulated external programs
+    if prepared.is_traced:
         observers.append(TrackCrashPoints(steering.selector if steering else None, suspender))
 
     # Case 1: a search strategy chooses the faults and the requests during the run.
@@ -76,7 +70,7 @@ def build_fault_phase(
 
     # Case 2: scenarios. No timed faults have to wait, so the schedule clock never pauses.
     if outline.scenarios:
-        controller = _scenario_controller(test, system, workload, calls, plan)
+        controller = _scenario_controller(prepared, calls)
         return FaultPhase(plan, controller, PlanClock(outages, None)), Limit(test.operations, controller)
 
     # Case 3: the faults follow the schedule, and the clients follow the workload.
@@ -132,37 +126,29 @@ def _paced(requests: Generator, test: Test, workload: Workload, calls: Calls, pa
     return Stagger(pace, random, Limit(test.operations, requests), at_once=is_suite)
 
 
-def _thread_suspender(test: Test, system: System, plan: Plan) -> ThreadSuspender | None:
+def _thread_suspender(prepared: PreparedRun) -> ThreadSuspender | None:
+    test, plan = prepared.test, prepared.plan
     if not (plan.stalls or planned_sites(plan)):
         return None
-    return ThreadSuspender(
-        plan, None if test.beyond_tolerance else system.fault_model, deploy(system, test).groups, test.seed
-    )
+    model = None if test.beyond_tolerance else prepared.system.fault_model
+    return ThreadSuspender(plan, model, prepared.groups, test.seed)
 
 
-def _key_guard(test: Test, system: System, workload: Workload, calls: Calls) -> KeyGuard | None:
+def _key_guard(prepared: PreparedRun, calls: Calls) -> KeyGuard | None:
     """Return a guard that keeps clients from overwriting a key until each server was read after a fault.
 
     It applies only to a simulated database with several replicas and keys, and not to fixed faults or requests.
+    A walk needs none, because it reads each key before that is overwritten.
     """
-    is_fixed = test.requests or test.schedule
-    if is_fixed or not (system.database and system.fault_model.traced):
+    is_fixed = prepared.test.requests or prepared.test.schedule
+    if is_fixed or prepared.plan.has_walk or not (prepared.system.database and prepared.is_traced):
         return None
-    reads = reads_of(workload, calls)
-    contacts = contacts_of(test, system)
+    reads, contacts = reads_of(prepared.workload, calls), prepared.contacts
     return KeyGuard(PendingReads(reads, contacts)) if len(reads) > 1 and len({*contacts}) > 1 else None
 
 
-def contacts_of(test: Test, system: System) -> list[str]:
-    """Return the server assigned to each thread's client."""
-    groups = {} if system.database is None else system.database.groups
-    client_facing = [name for name, group in deploy(system, test).groups.items() if not groups or groups[group].clients]
-    return list(islice(cycle(client_facing), test.clients))
-
-
-def _scenario_controller(
-    test: Test, system: System, workload: Workload, calls: Calls, plan: Plan
-) -> ScenarioController:
+def _scenario_controller(prepared: PreparedRun, calls: Calls) -> ScenarioController:
+    test, system, workload, plan = prepared.test, prepared.system, prepared.workload, prepared.plan
     pace = workload.pace(test)
     scale = plan.outline.scale
     rounds = Rounds(

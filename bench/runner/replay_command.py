@@ -25,10 +25,10 @@ from ..definition.defaults import UNCAPPED_OPERATIONS, defaults_of
 from ..definition.hosts import PYTHON, Remote
 from ..definition.paths import display_path
 from ..definition.project import ISOLATED, changes_tests
+from ..definition.recorded_walk import walk_length
 from ..definition.test import OPTIONS, Test
 from ..runtimes.registry import runtime_kind_for
 from ..runtimes.runtime import RuntimeLog
-from .plan_kind import plan_kind
 lazy from ..definition.user_files import is_installed, module_file
 
 LEADING_OPTIONS: Final = ("bug", "workload", "faults", "mode", "seed")
@@ -242,9 +242,16 @@ def _describe_load(test: Test) -> str:
 def _describe_faults(test: Test) -> str:
     if test.trace:
         return f"from a trace of {pluralize(len(test.trace), 'step')}"
+    plan = test.plan
+    if plan and plan.has_walk:
+        return f"a walk of {pluralize(walk_length(plan), 'step')}"
+    if plan and plan.aim:
+        return "crash-point injection"
     has_inline_schedule = test.schedule and not is_schedule_file(test.faults)
     faults = pluralize(len(test.schedule), "scheduled fault") if has_inline_schedule else test.faults
-    return faults if test.plan is None else plan_kind(test.plan).describe(test.plan, faults)
+    if plan and plan.stalls:
+        return f"{faults}, with thread suspension" if plan.faults else "thread suspension"
+    return faults
 
 
 def _describe_mode(test: Test) -> str:

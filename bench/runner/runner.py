@@ -17,7 +17,6 @@ A database's run begins with a warm-up phase. A *thread* is a client slot with o
 fault that lasts until a failover. An *overdue* operation has outlived its timeout under a `patient-clients` fault.
 """
 
-from collections.abc import Callable
 from math import ceil
 from typing import Final
 
@@ -27,11 +26,9 @@ from splitbrain.errors import ContractError
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.journal import Journal
 from splitbrain.nemesis.family import type_of
-from splitbrain.nemesis.plan import Plan
 from splitbrain.reports.model.record import Finding, Liveness
 from splitbrain.support.units import SECOND
 from splitbrain.systems.stores.exchange import Exchange
-from splitbrain.systems.system import System
 
 from ..checking.runs.finished_run import RunnerSummary
 from ..definition.generators import (
@@ -41,8 +38,7 @@ from ..definition.generators import (
     Request,
     Wait,
 )
-from ..definition.test import Test
-from ..definition.workload import Calls, Workload
+from ..definition.workload import Calls
 from ..runtimes.actions import (
     Action,
     Completed,
@@ -66,7 +62,7 @@ from .fault_phase import build_fault_phase
 from .incident_log import IncidentLog
 from .patient_clients import ExtendedTimeouts
 from .phase import Phase, PhaseName
-from .plan_kind import Steering
+from .prepared_run import PreparedRun
 from .progress import Extent
 from .recovery.recovery import Recovery
 from .recovery.spare_key import with_spare_key
@@ -81,21 +77,12 @@ AFTER_FINAL: Final = (PhaseName.WRITES, PhaseName.LAST_PROBES)
 class Runner:
     """Writes every event to `journal`, and each invocation before it is performed. Times are in nanoseconds.
 
-    `steer` creates the controller of a walk, which a plan with steps requires.
-
     Raises ContractError for a malformed response, or if the workload's code raises. Raises UsageError if operations
     fail in the warm-up (warm_up.py), except in a course lab.
     """
 
-    def __init__(
-        self,
-        test: Test,
-        system: System,
-        workload: Workload,
-        plan: Plan,
-        journal: Journal,
-        steer: Callable[[Calls], Steering] | None = None,
-    ) -> None:
+    def __init__(self, prepared: PreparedRun, journal: Journal) -> None:
+        test, system, workload, plan = prepared.test, prepared.system, prepared.workload, prepared.plan
         self._threads = tuple(range(test.clients))
         self._repeats_walk = bool(plan.hint)
         self._workload_name = test.workload
@@ -115,7 +102,7 @@ class Runner:
         reads = reads if outline.reads_first else ()
 
         self._extended_timeouts = ExtendedTimeouts()
-        self._faults, requests = build_fault_phase(test, system, workload, calls, plan, steer)
+        self._faults, requests = build_fault_phase(prepared, calls)
         recovery_calls = with_spare_key(calls, test, system)
         controller = self._faults.controller
         closing = controller.closing if isinstance(controller, SteppedController) else ()

@@ -27,7 +27,7 @@ def _measured(test: Test, prepare: Callable[[Test], PreparedRun], *files: object
     """The files are arguments so that a changed suite is measured again."""
     prepared = prepare(test)
     events = EventRecorder(None, None)
-    runner = Runner(prepared.test, prepared.system, prepared.workload, prepared.plan, events)
+    runner = Runner(prepared, events)
     config = RuntimeConfig(prepared.test, prepared.system, prepared.deployment, plan=prepared.plan)
     with own_loop(), prepared.kind.open(config) as runtime:
         ending = drive(runner, runtime, None, None, prepared)

@@ -23,7 +23,7 @@ from splitbrain.systems.knobs import Choice, Knob, Knobs, KnobValue, parse_integ
 from splitbrain.systems.random_streams import stream
 
 from ..definition.test import Test
-from ..runner.preparation import resolve
+from ..setup.setup import Setup
 from .rotation import KnobRule
 
 SEEDS_PER_PHASE: Final = 9
@@ -32,11 +32,12 @@ LOW_PART: Final = 1 / 3
 """The part of a knob's logarithmic range that counts as low: 1 to 10 of 1 to 1000."""
 
 
-def open_knobs(test: Test) -> Knobs:
+def open_knobs(setup: Setup) -> Knobs:
     """Return the knobs that a search may vary: those that the test does not set, unless it is a recorded run."""
+    test = setup.test
     if test.plan or test.requests or test.trace:
         return {}
-    return {name: knob for name, knob in resolve(test)[0].knobs.items() if name not in dict(test.options)}
+    return {name: knob for name, knob in setup.system.knobs.items() if name not in dict(test.options)}
 
 
 def draw_knobs(knobs: Knobs, seed: int, rule: KnobRule = "any") -> dict[str, KnobValue]:

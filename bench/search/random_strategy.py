@@ -4,12 +4,11 @@ Some runs also get *stalls* (thread suspensions). Only the failures of those run
 fewer stalls, to find the code location at which a suspension causes the failure.
 """
 
-from msgspec.structs import replace
-
 from splitbrain.nemesis import search_tuning
 from splitbrain.reports.metrics.search_cost import SearchCost
 
 from ..definition.test import Test
+from ..setup.setup import Setup
 from . import sizes
 from .resized_run import ResizedRun
 from .search_strategy import PlannedRun, SearchState, SearchStrategy
@@ -20,15 +19,14 @@ class RandomFaults(SearchStrategy):
     label = "random faults"
     search_run = ResizedRun
 
-    def applies(self, test: Test) -> bool:
+    def applies(self, setup: Setup) -> bool:
         return True
 
-    def plan_run(self, test: Test, state: SearchState) -> PlannedRun:
+    def plan_run(self, setup: Setup, state: SearchState) -> PlannedRun:
         # Vary the sizes of the test, such as its client count, except those named in `state.fixed`.
-        chosen = sizes.for_random_run(test, state.earlier_runs, state.fixed, state.variant.servers)
-        test = replace(test, **chosen)
-        if _adds_stalls(test, state):
-            test = with_background_stalls(test)
+        chosen = sizes.for_random_run(setup, state.earlier_runs, state.fixed, state.variant.servers)
+        setup = setup.with_changes(**chosen)
+        test = with_background_stalls(setup) if _adds_stalls(setup.test, state) else setup.test
         # Do not try again to localize the failures for which no location was found.
         skip_localization = tuple(sorted(state.ledger.stalls.unlocalized))
         return PlannedRun(test, SearchCost("drawn", tuple(chosen.items())), skip_localization)

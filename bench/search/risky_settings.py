@@ -42,6 +42,7 @@ from ..checking.runs.expiry import ExpiryDeclarations
 from ..definition.choices import options_of_user, with_random_faults, without_choices
 from ..definition.test import Test
 from ..pipeline.run import RunResult
+from ..setup.setup import setup_of
 from .refusals import only_refuses_requests
 
 Run = Callable[[Test], RunResult]
@@ -203,8 +204,8 @@ SKIPPED_TIME: Final = Risk(
     label="skipped time",
     code=reason_codes.SKIPPED_TIME,
     limit="the declared expiry allows that",
-    advice=lambda test: ExpiryDeclarations.of(test).advice(),
-    permits=lambda result: ExpiryDeclarations.of(result.test).permits(_all_failures(result)),
+    advice=lambda test: ExpiryDeclarations(setup_of(test)).advice(),
+    permits=lambda result: ExpiryDeclarations(setup_of(result.test)).permits(_all_failures(result)),
     came_before_failure=lambda result: _skip_count(result) > 0,
     without=_without_skips,
     alone=_only_skips,

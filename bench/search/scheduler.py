@@ -26,37 +26,35 @@ from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.search_cost import RunKind, SearchCost
 from splitbrain.support.units import SECOND
 
-from ..definition.test import Test
-from ..runner.preparation import resolve
+from ..setup.setup import Setup
 from ..walks.abilities import abilities_of
 from . import rotation, sizes
 from .cost_accounting import WorkLedger
 from .coverage_table import CoverageTable, SearchPosition
-from .crash_points.planning import is_traced
 from .rotation import RANDOM, Rotation, Variant
 from .search_strategy import PlannedRun, SearchState
 from .strategies import STRATEGIES
 from .walks import is_store
 
 
-def kinds_of(test: Test) -> tuple[RunKind, ...]:
+def kinds_of(setup: Setup) -> tuple[RunKind, ...]:
     """Return the strategies that apply to a test."""
-    schedule = rotation_of(test)
-    return tuple(kind for kind in STRATEGIES if schedule.shares.get(kind) and STRATEGIES[kind].applies(test))
+    schedule = rotation_of(setup)
+    return tuple(kind for kind in STRATEGIES if schedule.shares.get(kind) and STRATEGIES[kind].applies(setup))
 
 
-def rotation_of(test: Test) -> Rotation:
+def rotation_of(setup: Setup) -> Rotation:
     """Return the schedule of a test. A course kit sets its own shares, unless the user has chosen the fault types."""
-    lab = resolve(test)[0].lab
-    if not is_traced(test):
+    lab = setup.system.lab
+    if not setup.is_traced:
         schedule = rotation.NODES
     elif lab is not None:
         schedule = rotation.LABS
-    elif not is_store(test):
+    elif not is_store(setup):
         schedule = rotation.APPLICATIONS
     else:
-        schedule = rotation.STORES if _has_failovers(test) else rotation.STORES_WITHOUT_FAILOVER
-    if lab is None or test.faults != SWARM:
+        schedule = rotation.STORES if _has_failovers(setup) else rotation.STORES_WITHOUT_FAILOVER
+    if lab is None or setup.test.faults != SWARM:
         return schedule
     return changed(schedule, shares={"drawn": 1, "walk": lab.churn_share, "stall": lab.suspension_share})
 
@@ -67,11 +65,13 @@ class Scheduler:
     `table` has the points that earlier searches tried and the position at which they stopped. This one updates it.
     """
 
-    def __init__(self, test: Test, kinds: Sequence[RunKind], table: CoverageTable, fixed: Collection[str] = ()) -> None:
+    def __init__(
+        self, setup: Setup, kinds: Sequence[RunKind], table: CoverageTable, fixed: Collection[str] = ()
+    ) -> None:
         self._table = table
-        self._fixed = {*fixed, *sizes.explicit_sizes(test)}
+        self._fixed = {*fixed, *sizes.explicit_sizes(setup.test)}
         self._kinds = kinds
-        self._rotation = rotation_of(test)
+        self._rotation = rotation_of(setup)
         self._turns = Counter(table.position.turns)
         """The number of each strategy's planned runs, including those of earlier searches."""
         self._turns_after: list[Counter[str]] = []  # their values after each run
@@ -83,10 +83,10 @@ class Scheduler:
             table.tried,
             table.take_stall_points(),
             table.position,
-            owns_files=is_store(test),
-            has_failovers=_has_failovers(test),
+            owns_files=is_store(setup),
+            has_failovers=_has_failovers(setup),
         )
-        self._is_traced = is_traced(test)  # external programs, as opposed to Python nodes or services
+        self._is_traced = setup.is_traced  # external programs, as opposed to Python nodes or services
         self._has_resized_runs = "drawn" in kinds and not self._is_traced
         self._variants: list[Variant] = []
         """The variant of each run so far."""
@@ -105,19 +105,19 @@ class Scheduler:
         # `variant_of` may make this run the latest crash-point run, so the check is repeated.
         return self.variant_of(number).kind != "aimed" or not self._is_crash_point_run_waiting()
 
-    def next_test(self, number: int, test: Test) -> PlannedRun:
+    def next_test(self, number: int, setup: Setup) -> PlannedRun:
         """Plan a run, from the test with its seed. Runs must be ready, and in order unless they are independent."""
         variant = self.variant_of(number)
         kind = variant.kind
         if kind == "drawn" and self._is_independent(number):
-            return PlannedRun(test, SearchCost("drawn"))
+            return PlannedRun(setup.test, SearchCost("drawn"))
         if kind == "aimed":
             self._add_to_table(self._prerequisite_runs())
         # `_runs[kind]` already includes this run.
         state = SearchState(
             variant, len(self._runs[kind]) - 1, self._fixed | self._ledger.avoided, self._ledger, self._table
         )
-        return STRATEGIES[kind].plan_run(test, state)
+        return STRATEGIES[kind].plan_run(setup, state)
 
     def learn(self, number: int, work: int, coverage: RunCoverage) -> None:
         """Record a finished run, which may be from before the campaign was resumed."""
@@ -231,8 +231,8 @@ class Scheduler:
         return self._outcomes.get(number, (0, RunCoverage()))
 
 
-def _has_failovers(test: Test) -> bool:
-    return any("failover" in group.traits and "partition" in group.selected for group in abilities_of(test).values())
+def _has_failovers(setup: Setup) -> bool:
+    return any("failover" in group.traits and "partition" in group.selected for group in abilities_of(setup).values())
 
 
 def _known_run_count(number: int) -> int:

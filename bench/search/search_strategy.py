@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from splitbrain.reports.metrics.search_cost import SearchCost
 
 from ..definition.test import Test
+from ..setup.setup import Setup
 from .cost_accounting import WorkLedger
 from .coverage_table import CoverageTable
 from .rotation import Variant
@@ -47,9 +48,9 @@ class SearchStrategy(ABC):
     """Runs a plan of this strategy, with the reruns that confirm and localize a failure."""
 
     @abstractmethod
-    def applies(self, test: Test) -> bool:
+    def applies(self, setup: Setup) -> bool:
         """Whether the system and the user's options allow this strategy."""
 
     @abstractmethod
-    def plan_run(self, test: Test, state: SearchState) -> PlannedRun:
+    def plan_run(self, setup: Setup, state: SearchState) -> PlannedRun:
         """Plan a run from the test with its seed."""

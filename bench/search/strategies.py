@@ -2,11 +2,11 @@
 
 from typing import Final
 
+from splitbrain.nemesis.plan import Plan
 from splitbrain.reports.metrics.search_cost import RunKind, SearchCost
 
 from ..definition.choices import chosen_sizes, stands_for_walks
 from ..definition.test import Test
-from ..runner.plan_kind import strategy_name
 from .crash_points.strategy import CrashPointInjection
 from .random_strategy import RandomFaults
 from .resized_run import ResizedRun
@@ -28,6 +28,13 @@ def search_run_of(test: Test, effort: SearchCost | None) -> type[SearchRun]:
     """Return the class that executes a planned run. Its plan shows the strategy, but walks are drawn by their run."""
     draws_walks = effort is not None and effort.kind == "walk"
     return STRATEGIES["walk" if draws_walks else strategy_name(test.plan)].search_run
+
+
+def strategy_name(plan: Plan | None) -> RunKind:
+    """Return the stored name of a plan's strategy, such as "aimed" for crash-point injection."""
+    if plan is None or not (plan.stalls or plan.chooses_faults):
+        return "drawn"
+    return "stall" if plan.stalls else "aimed" if plan.aim else "walk"
 
 
 def controls_of(test: Test) -> type[SearchRun] | None:

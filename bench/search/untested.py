@@ -9,10 +9,7 @@ from splitbrain.systems.traits import could_retry_requests, keeps_data_on_disk
 
 from ..checking.runs.declarations import declaration_with
 from ..definition import catalogue
-from ..definition.test import Test
-from ..runner.preparation import resolve
-from ..runner.prepared_run import deploy
-from .crash_points.planning import is_traced
+from ..setup.setup import Setup
 from .walks import Walks
 
 FAULT_LABELS: Final = {
@@ -25,12 +22,11 @@ FAULT_LABELS: Final = {
 }
 
 
-def never_tested(test: Test) -> list[str]:
+def never_tested(setup: Setup) -> list[str]:
     """Return phrases such as "retries (pass `retry=True` to the client)". A bundled system gets no such advice."""
-    if not (is_traced(test) and Walks().applies(test) and is_swarm(test.faults)):
+    test, system, model = setup.test, setup.system, setup.fault_model
+    if not (setup.is_traced and Walks().applies(setup) and is_swarm(test.faults)):
         return []
-    system, _ = resolve(test)
-    model = system.fault_model.among(deploy(system, test).groups)
     families = [family for family in FAULT_LABELS if family not in allowed(model)]
     fields = {
         field: least
@@ -42,7 +38,7 @@ def never_tested(test: Test) -> list[str]:
     advice = {}
     if families:
         faults = listed(FAULT_LABELS[family] for family in families)
-        advice[faults] = f"if the system tolerates them, declare `{declaration_with(test, **fields)}`"
+        advice[faults] = f"if the system tolerates them, declare `{declaration_with(setup, **fields)}`"
         if not keeps_data_on_disk(system):
             advice[faults] = f"{advice[faults]} instead of `durable=False`"
     if could_retry_requests(system):

@@ -19,16 +19,16 @@ from ..definition.choices import DENSE_WALKS, without_choices
 from ..definition.recorded_walk import with_steps
 from ..definition.test import Test
 from ..pipeline.run import RunResult
-from ..runner.preparation import resolve
 from ..runner.requests.read_only import reads_of
 from ..runner.requests.scenario import plain_writes
+from ..setup.setup import Setup, setup_of
 from ..shrinking.recordings import recordings
 from ..walks.abilities import abilities_of
 from ..walks.planning import draw_steps, has_faults
 from ..walks.translation import steps_of
 from . import sizes
 from .cost_accounting import work_of
-from .crash_points.planning import is_traced, leaves_faults_open
+from .crash_points.planning import leaves_faults_open
 from .knob_choice import draw_knobs, open_knobs, with_knobs, without_knobs
 from .resized_run import ResizedRun
 from .run_coverage import pairs_of
@@ -67,8 +67,9 @@ class WalkRun(ResizedRun):
     def _walks(self, test: Test) -> Iterator[Test]:
         """Each walk draws its own knobs, because a short search has only a few of these runs."""
         test = without_choices(without_knobs(test, self.knobs), DENSE_WALKS)
-        groups, knobs = abilities_of(test), open_knobs(test)
-        count = WALKS_OF_SERVICES if resolve(test)[0].fault_model.sockets else WALKS_OF_NODES
+        setup = setup_of(test)
+        groups, knobs = abilities_of(setup), open_knobs(setup)
+        count = WALKS_OF_SERVICES if setup.fault_model.sockets else WALKS_OF_NODES
         random = stream(test.seed, "nemesis", "walk")
         for number in range(count):
             self.knobs = draw_knobs(knobs, derive(test.seed, "walk", str(number)))
@@ -123,37 +124,37 @@ class Walks(SearchStrategy):
     label = "walks"
     search_run = WalkRun
 
-    def applies(self, test: Test) -> bool:
-        if not (leaves_faults_open(test) and is_store(test)):
+    def applies(self, setup: Setup) -> bool:
+        if not (leaves_faults_open(setup) and is_store(setup)):
             return False
-        system, _ = resolve(test)
-        groups = system.database.groups.values() if system.database else ()
+        groups = setup.system.database.groups.values() if setup.system.database else ()
         if groups and not any(group.clients for group in groups):
             return False
-        abilities = abilities_of(test, without=["clock.jump"])  # Not every walk has jumps.
-        return (is_traced(test) or _leaves_requests_open(test)) and any(map(has_faults, abilities.values()))
+        abilities = abilities_of(setup, without=["clock.jump"])  # Not every walk has jumps.
+        return (setup.is_traced or _leaves_requests_open(setup)) and any(map(has_faults, abilities.values()))
 
-    def plan_run(self, test: Test, state: SearchState) -> PlannedRun:
-        chosen = sizes.for_walk(test, state.variant, state.fixed)
-        test = replace(test, **chosen)
-        if is_traced(test):
+    def plan_run(self, setup: Setup, state: SearchState) -> PlannedRun:
+        chosen = sizes.for_walk(setup, state.variant, state.fixed)
+        setup = setup.with_changes(**chosen)
+        test = setup.test
+        if setup.is_traced:
             random = stream(test.seed, "nemesis", "walk")
             length = round(STEPS_OF_PROGRAMS * min(1 + state.ledger.first_start / SECOND, MAX_LENGTH_FACTOR))
             has_jumps = JUMP not in state.ledger.avoided and state.earlier_runs % JUMPS_EVERY == 1
-            groups = abilities_of(test, without=() if has_jumps else ["clock.jump"])
+            groups = abilities_of(setup, without=() if has_jumps else ["clock.jump"])
             test = with_steps(test, draw_steps(groups, length, test.seed, random))
         return PlannedRun(test, SearchCost("walk", tuple(chosen.items())))
 
 
-def is_store(test: Test) -> bool:
+def is_store(setup: Setup) -> bool:
     """Return whether to search the system as a store, rather than as an application.
 
     A single primary or gateway gives a system the application fault model. It still counts as a store if it uses a
     bundled workload and defines no `checks`.
     """
-    system, _ = resolve(test)
+    system = setup.system
     has_checks = system.database is not None and defines(system.database, "checks")
-    return not system.fault_model.application or not (has_checks or is_users(test.workload))
+    return not system.fault_model.application or not (has_checks or is_users(setup.test.workload))
 
 
 def has_tested_little(result: RunResult) -> bool:
@@ -170,8 +171,9 @@ def has_tested_little(result: RunResult) -> bool:
     return {op.f for op in after_faults} == {op.f for op in after_faults if op.outcome == "ok" or not op.error}
 
 
-def _leaves_requests_open(test: Test) -> bool:
+def _leaves_requests_open(setup: Setup) -> bool:
     """Whether a walk may send its own reads and writes to Python code. A user's workload may rely on its order."""
+    test, workload = setup.test, setup.workload
     # A test is `open_ended` unless it sets its time or requests.
     if (
         not test.open_ended
@@ -179,7 +181,6 @@ def _leaves_requests_open(test: Test) -> bool:
         or is_users(test.workload)
     ):
         return False
-    _, workload = resolve(test)
     calls = workload.calls_of(test)
     return bool(reads_of(workload, calls) and plain_writes(calls))
 

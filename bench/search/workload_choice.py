@@ -6,26 +6,22 @@ each later read of the key shows the damage: "1 2 2 3". But only registers can h
 
 from collections.abc import Collection
 
-from msgspec.structs import replace
-
 from splitbrain.errors import UsageError
 
-from ..definition.test import Test
-from ..runner.preparation import resolve
+from ..setup.setup import Setup
 from .crash_points.planning import leaves_faults_open
 from .rotation import Variant
 
 
-def open_workloads(test: Test, fixed: Collection[str]) -> list[str]:
+def open_workloads(setup: Setup, fixed: Collection[str]) -> list[str]:
     """Return the workloads that may replace the test's. `fixed` names the fields that the user has set."""
-    if "workload" in fixed or not leaves_faults_open(test):
+    if "workload" in fixed or not leaves_faults_open(setup):
         return []
-    system, _ = resolve(test)
-    default, *others = system.workloads
+    default, *others = setup.system.workloads
     replaceable = ("register", "read_write", "kv")
-    if test.workload != default or default not in replaceable:
+    if setup.test.workload != default or default not in replaceable:
         return []
-    return [name for name in ("kv", "read_write") if name in others and _accepts_options(test, name)]
+    return [name for name in ("kv", "read_write") if name in others and _accepts_options(setup, name)]
 
 
 def workload_for(variant: Variant, default: str, others: Collection[str]) -> str:
@@ -36,9 +32,9 @@ def workload_for(variant: Variant, default: str, others: Collection[str]) -> str
     return default
 
 
-def _accepts_options(test: Test, workload: str) -> bool:
+def _accepts_options(setup: Setup, workload: str) -> bool:
     try:
-        resolve(replace(test, workload=workload))
+        setup.with_changes(workload=workload)
     except UsageError:
         return False
     return True

@@ -17,8 +17,8 @@ from splitbrain.support import output_file
 
 from ..definition.test import Test
 from ..pipeline.run import RunResult
-from ..runner.preparation import provenance_of
 from ..runtimes.provenance import Provenance
+from ..setup.setup import Setup
 from ..storage.file_names import SHRINKING
 from ..storage.saved_runs import decoded
 
@@ -61,10 +61,10 @@ def read_checkpoint(directory: Path) -> Checkpoint:
     return Checkpoint()
 
 
-def checkpoint_of(result: RunResult, directory: Path) -> Checkpoint:
+def checkpoint_of(result: RunResult, setup: Setup, directory: Path) -> Checkpoint:
     """Return the checkpoint from which to shrink the run. Discard its progress if the code or the run has changed."""
     stored = read_checkpoint(directory)
-    provenance = provenance_of(result.test)
+    provenance = setup.provenance()
     is_current = (stored.provenance, stored.event_log) == (provenance, result.record.event_log)
     fresh = Checkpoint(provenance=provenance, event_log=result.record.event_log, original=stored.original)
     return stored if is_current else fresh

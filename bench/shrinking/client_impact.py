@@ -20,8 +20,9 @@ from splitbrain.support.units import MILLISECOND, SECOND
 from splitbrain.systems.random_streams import stream
 
 from ..investigation import Investigation
+from ..pipeline.preparation import families
 from ..pipeline.run import RunResult
-from ..runner.preparation import families, prepare
+from ..setup.setup import setup_of
 from ..time_budget import OutOfTime
 
 MAX_RERUNS: Final = 20
@@ -41,12 +42,12 @@ def find_client_impact(result: RunResult, investigation: Investigation) -> tuple
     test = result.test
     if violation is None or violation.kind != "invariant" or not isinstance(violation.source, Finding):
         return result, ""
-    prepared = prepare(test, result.plan)
-    is_fixed = test.requests or test.schedule or test.trace or test.stop_on_violation or prepared.workload.script
+    setup = setup_of(test)
+    is_fixed = test.requests or test.schedule or test.trace or test.stop_on_violation or setup.workload.script
     # `monitors` are the system's declared invariants, and `finder` names the check that failed.
-    if is_fixed or all(monitor.name != violation.finder for monitor in prepared.system.monitors):
+    if is_fixed or all(monitor.name != violation.finder for monitor in setup.system.monitors):
         return result, ""
-    named = families(test, prepared.system, prepared.deployment, prepared.kind)
+    named = families(setup)
     allowed = [family for family in FAMILIES if family in named]
     if not allowed:
         return result, "No client-visible violation. One may require partitions or kills, which this test lacks."

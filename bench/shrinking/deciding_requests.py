@@ -8,6 +8,7 @@ Instead, one request is changed or added, and that test must fail under the orig
 
 from collections.abc import Iterator
 from dataclasses import replace as changed
+from functools import partial
 from itertools import islice
 
 from msgspec.structs import replace
@@ -22,11 +23,12 @@ from splitbrain.systems.database import READS
 from ..definition.generators import Request
 from ..definition.test import Test
 from ..pipeline.run import RunResult
+from ..setup.setup import Setup
 from .failure_hints import has_evidence, hints_of, operations_of_requests
 from .pinned_test import pinned_tests
 
 
-def with_deciding_requests(original: RunResult, attempt: RunResult) -> Iterator[Test]:
+def with_deciding_requests(original: RunResult, attempt: RunResult, setup: Setup) -> Iterator[Test]:
     """Yield variations of the attempt's test that may have the original run's anomaly."""
     wanted, found = anomaly_of(original), anomaly_of(attempt)
     if wanted == LOST and found == UNDECIDED:
@@ -40,7 +42,7 @@ def with_deciding_requests(original: RunResult, attempt: RunResult) -> Iterator[
     failure = failure_of(attempt)
     culprit = failure.evidence.culprit_operation if failure and failure.evidence else None
     if culprit is not None and (attempt.test.requests or attempt.plan.walk or attempt.plan.steps):
-        yield from propose(original, attempt, _pinned(attempt), culprit)
+        yield from propose(original, attempt, _pinned(attempt, setup), culprit)
 
 
 def _as_lost_write(original: RunResult, attempt: RunResult, test: Test, culprit: Operation) -> Iterator[Test]:
@@ -98,9 +100,10 @@ def _unused(original: RunResult, test: Test, kinds: tuple[str, ...]) -> Iterator
     return (op for op in original.history.operations if op.f in kinds and used.isdisjoint(atoms(written(op))))
 
 
-def _pinned(attempt: RunResult) -> Test:
+def _pinned(attempt: RunResult, setup: Setup) -> Test:
     """Walks generate their requests, so they must be listed before any can change."""
     if not (attempt.plan.walk or attempt.plan.steps):
         return attempt.test
-    hints = hints_of(attempt)
-    return replace(max(pinned_tests(attempt), key=lambda test: has_evidence(hints, test)), stop_on_violation=False)
+    hints = hints_of(attempt, setup)
+    pinned = max(pinned_tests(attempt, setup.workload), key=partial(has_evidence, hints))
+    return replace(pinned, stop_on_violation=False)

@@ -35,8 +35,6 @@ from splitbrain.reports.model.failure import failure_of
 from splitbrain.systems.random_streams import stream
 
 from ..definition.test import Test
-from ..runner.preparation import resolve
-from ..runtimes.registry import runtime_kind_for
 from .drop_interval import fault_intervals, with_pause, with_short_waits, without_intervals
 from .failure_hints import FailureHints, is_classified_immediately, operations_of_requests, suspected_requests
 from .keep_interval import LEAD_NS, early_excerpt, late_excerpt, requests_before_fault, with_timed_faults
@@ -88,7 +86,7 @@ def until_first_symptom(hints: FailureHints, test: Test) -> Test:
         # Keep only one of the final requests, because each would wait for the whole recovery time.
         probes = [request for request in test.requests if request.at is None]
         return replace(test, requests=(*(request for request in test.requests if request.at is not None), *probes[:1]))
-    if not runtime_kind_for(test).is_expensive or test.fail_on != "all":
+    if not hints.setup.kind.is_expensive or test.fail_on != "all":
         return test
     if hints.kind == "crash":
         return replace(test, stop_on_violation=True)
@@ -96,7 +94,7 @@ def until_first_symptom(hints: FailureHints, test: Test) -> Test:
     finder = failure and failure.finder
     # Only a checker that runs during the test can stop it.
     is_streamed = any(
-        isinstance(checker, StreamedChecker) and checker.name == finder for checker in resolve(test)[1].checkers
+        isinstance(checker, StreamedChecker) and checker.name == finder for checker in hints.setup.workload.checkers
     )
     return replace(test, stop_on_violation=True) if is_streamed and is_classified_immediately(hints) else test
 
@@ -339,7 +337,7 @@ def easier_to_read(hints: FailureHints) -> Candidates:
     """Use fewer clients and smaller numbers. Both changes rarely matter, so try them together first."""
     test = hints.run.test
     fewer = next(clients_of_same_servers(hints), test)
-    for proposal in (*simpler_values(fewer), fewer, *simpler_values(test)):
+    for proposal in (*simpler_values(hints.setup, fewer), fewer, *simpler_values(hints.setup, test)):
         if proposal != test and (yield proposal):
             return
 

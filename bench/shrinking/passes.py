@@ -30,10 +30,8 @@ from splitbrain.support.units import MILLISECOND
 from ..definition.catalogue import TESTS
 from ..definition.generators import Request
 from ..definition.test import Test
-from ..runner.preparation import resolve
-from ..runner.prepared_run import deploy
 from ..runtimes.nodes.host import messages_of
-from ..runtimes.registry import runtime_kind_for
+from ..setup.setup import Setup
 
 type Candidates = Generator[Test, bool]
 type Reduction = Callable[[Test], Candidates]
@@ -41,6 +39,27 @@ type Reduction = Callable[[Test], Candidates]
 FIRST_SEARCHED_VALUE: Final = 101
 """The smallest value to write to an external program. Its report searches messages and files for the value's bytes,
 and a smaller number would be mistaken for a term, an index or a length."""
+MIN_GAP_NS: Final = 50 * MILLISECOND
+"""Gaps up to this length are not worth shortening."""
+MAX_RENAMINGS: Final = 4
+"""How many choices of other servers are tried for the requests that name removed ones."""
+
+
+def removals(setup: Setup) -> Sequence[Reduction]:
+    return partial(fewer_servers, setup), fewer_faults, fewer_requests, fewer_clients
+
+
+def size_reductions(setup: Setup) -> Sequence[Reduction]:
+    """The reductions that make a test smaller."""
+    return earlier_end, *removals(setup), shorter_waits
+
+
+def readability_reductions(setup: Setup) -> Sequence[Reduction]:
+    """The reductions that make a test easier to read."""
+    return (
+        *(fewer_keys, fewer_pauses, shorter_faults, partial(fewer_old_messages, setup), simpler_faults),
+        *(partial(simpler_values, setup), shorter_texts, rounder_times),
+    )
 
 
 def earlier_end(test: Test, precision: int = MILLISECOND) -> Candidates:
@@ -88,14 +107,14 @@ def fewer_clients(test: Test) -> Candidates:
                 break
 
 
-def fewer_servers(test: Test) -> Candidates:
+def fewer_servers(setup: Setup, test: Test) -> Candidates:
     """Find the fewest servers that fail. Redirect requests that name a removed server, such as final reads."""
-    system = resolve(test)[0]
-    named = [name for name in deploy(system, test).servers if any(request.input == name for request in test.requests)]
+    setup = setup.with_test(test)
+    named = [name for name in setup.deployment.servers if any(request.input == name for request in test.requests)]
     for servers in range(1, test.servers):
         smaller = replace(test, servers=servers)
         try:
-            remaining = list(deploy(system, smaller).servers) if named else []
+            remaining = list(setup.with_test(smaller).deployment.servers) if named else []
         except SplitbrainError:
             continue  # The system cannot have this number of servers.
         removed = [name for name in named if name not in remaining]
@@ -134,14 +153,14 @@ def fewer_pauses(test: Test) -> Candidates:
     yield from remove_chunks(slow, with_pauses)
 
 
-def simpler_values(test: Test) -> Candidates:
+def simpler_values(setup: Setup, test: Test) -> Candidates:
     """Replace positive integers with consecutive ones, preserving equality and order. An `$ID` stays large."""
     # Its inputs are the `$ID`s of test programs, which must not look like a count, port or status.
     if test.workload == TESTS:
         return
     numbers = sorted({number for request in test.requests for number in _numbers(request.input) if number > 0})
     writes_values = any(request.f in WRITE_OPS for request in test.requests)
-    is_searched = writes_values and runtime_kind_for(test).uses_tracer
+    is_searched = writes_values and setup.kind.uses_tracer
     small = dict(zip(numbers, count(FIRST_SEARCHED_VALUE if is_searched else 1), strict=False))
     yield replace(
         test, requests=tuple(changed(request, input=_with_numbers(request.input, small)) for request in test.requests)
@@ -176,12 +195,12 @@ def simpler_faults(test: Test) -> Candidates:
                 test = proposal
 
 
-def fewer_old_messages(test: Test) -> Candidates:
+def fewer_old_messages(setup: Setup, test: Test) -> Candidates:
     """Limit the redelivery of old messages to one message class, and to one server's links."""
     for index, fault in enumerate(test.schedule):
         if fault.family != "old-messages":
             continue
-        servers = deploy(resolve(test)[0], test).servers
+        servers = setup.with_test(test).deployment.servers
         for field, choices in (("type", messages_of(servers)), ("on", tuple(servers))):
             if getattr(test.schedule[index], field) not in ("", "all"):
                 continue
@@ -211,9 +230,9 @@ def rounder_times(test: Test) -> Candidates:
             test = proposal
 
 
-def default_knobs(test: Test) -> Candidates:
+def default_knobs(setup: Setup, test: Test) -> Candidates:
     """Reset knobs to their defaults, so that only the values that the failure needs remain."""
-    knobs = resolve(test)[0].knobs
+    knobs = setup.system.knobs
 
     def with_only(kept: tuple[str, ...]) -> Test:
         return replace(test, options=tuple(pair for pair in test.options if pair[0] in kept or pair[0] not in knobs))
@@ -243,26 +262,6 @@ def numbered_faults(test: Test) -> Candidates:
     )
     if schedule != test.schedule:
         yield replace(test, schedule=schedule)
-
-
-MIN_GAP_NS: Final = 50 * MILLISECOND
-"""Gaps up to this length are not worth shortening."""
-MAX_RENAMINGS: Final = 4
-"""How many choices of other servers are tried for the requests that name removed ones."""
-REMOVALS: Final[Sequence[Reduction]] = (fewer_servers, fewer_faults, fewer_requests, fewer_clients)
-SIZE_REDUCTIONS: Final[Sequence[Reduction]] = (earlier_end, *REMOVALS, shorter_waits)
-"""The reductions that make a test smaller."""
-READABILITY_REDUCTIONS: Final[Sequence[Reduction]] = (
-    fewer_keys,
-    fewer_pauses,
-    shorter_faults,
-    fewer_old_messages,
-    simpler_faults,
-    simpler_values,
-    shorter_texts,
-    rounder_times,
-)
-"""The reductions that make it easier to read."""
 
 
 def remove_chunks[T](items: tuple[T, ...], make: Callable[[tuple[T, ...]], Test | None]) -> Candidates:

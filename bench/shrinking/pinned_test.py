@@ -21,16 +21,15 @@ from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.family import REQUESTS
 from splitbrain.nemesis.fault import Effect, Fault, Trigger
 from splitbrain.support.units import MILLISECOND, MIN_DURATION_NS
-from splitbrain.systems.random_streams import stream
 
 from ..definition.catalogue import STALE_READS
 from ..definition.generators import Request
 from ..definition.test import Test
+from ..definition.workload import Workload
 from ..pipeline.run import RunResult
-from ..runner.preparation import resolve
 
 
-def pinned_tests(result: RunResult) -> Iterator[Test]:
+def pinned_tests(result: RunResult, workload: Workload) -> Iterator[Test]:
     """Yield pinned tests that may reproduce the run's failure, starting with the fewest requests.
 
     Final requests stay at the end, after the system has had time to settle. If they came earlier, a correct system
@@ -48,7 +47,7 @@ def pinned_tests(result: RunResult) -> Iterator[Test]:
     # The other operations have three parts: the fault phase, the recovery probes and the final requests.
     before_heal = [op for op in operations if op.invoked < healed_at]
     after_heal = [op for op in operations if op.invoked >= healed_at]
-    probe_count = max(0, len(after_heal) - _final_count(result, len(operations)))
+    probe_count = max(0, len(after_heal) - _final_count(result, workload, len(operations)))
     probes = after_heal[:probe_count]
     final_operations = after_heal[probe_count:]
     under_faults = _timed_requests(result, before_heal, _operations_on_new_clients(before_heal, test.clients))
@@ -202,11 +201,10 @@ def _in_fault_phase(absence: Fault, effect: Effect, started_at: int) -> Fault:
     return replace(absence, at=(effect.started or 0) - started_at, on=",".join(effect.targets), until=None)
 
 
-def _final_count(result: RunResult, end: int) -> int:
+def _final_count(result: RunResult, workload: Workload, end: int) -> int:
     """Count the final operations that are pinned without a time, including retried reads, up to index `end`."""
     test, first_final = result.test, result.timing.first_final
-    _, workload = resolve(test)
-    calls = workload.calls(test, stream(test.seed, "workload", "calls"))
+    calls = workload.calls_of(test)
     if first_final is None and result.record.liveness.since is not None:  # The run ended before its final requests.
         return 0
     if first_final is None:

@@ -11,14 +11,11 @@ from splitbrain.reports.model.record import Size
 from ..definition.catalogue import caching_compose_files
 from ..investigation import Investigation
 from ..pipeline.run import RunResult
-from ..runner.preparation import resolve
-from ..runner.prepared_run import deploy
 from ..runtimes.node_simulator.programs import Programs
-from ..runtimes.registry import runtime_kind_for
+from ..setup.setup import Setup, setup_of
 from ..time_budget import OutOfTime
 from .attempts import ShrinkAttempts
 from .checkpoint import Checkpoint
-from .failure_hints import hints_of
 from .kind_passes import has_only_required_kinds
 from .pass_order import POLISH_BUDGET, Pass, coarse_passes, ordered_passes, run_final_passes
 from .passes import numbered_faults
@@ -68,14 +65,11 @@ def shrink(
     and updates it. `on_result` is called with each smaller result. Costly attempts run in `processes` parallel
     processes. `investigation` has the time limit, and collects other failures.
     """
-    system, workload = resolve(result.test)
-    if result.test.trace or workload.script:
+    setup = setup_of(result.test)
+    if result.test.trace or setup.workload.script:
         return ShrinkResult(None, 0, finished=True)  # A trace was shortened by its search, and a script has no parts.
-    deployment = deploy(system, result.test)
-    is_service = isinstance(deployment.platform, Programs)  # an asyncio service, as opposed to Python nodes
-    is_costly = runtime_kind_for(result.test).is_expensive  # Even a short run takes seconds.
     # A client crashed, in the user's session code.
-    if is_service and any(crash.node not in ("", *deployment.servers) for crash in result.record.crashes):
+    if _is_service(setup) and any(crash.node not in ("", *setup.groups) for crash in result.record.crashes):
         return ShrinkResult(None, 0, finished=True)  # The session is wrong, and its traceback says where.
 
     def show(attempt: RunResult) -> None:
@@ -85,10 +79,10 @@ def shrink(
 
     investigation = investigation or Investigation()
     investigation.subject = result
-    with closing(Workers(processes if is_costly else 1)) as workers:
-        attempts = ShrinkAttempts(investigation, workers, checkpoint or Checkpoint(), show)
+    with closing(Workers(processes if setup.kind.is_expensive else 1)) as workers:
+        attempts = ShrinkAttempts(setup, investigation, workers, checkpoint or Checkpoint(), show)
         try:
-            is_complete = _run_passes(attempts, ordered_passes(_extra_seeds(result)))
+            is_complete = _run_passes(attempts, ordered_passes(setup, _extra_seeds(setup)))
             run_final_passes(attempts)
         except (KeyboardInterrupt, OutOfTime) as ending:
             return ShrinkResult(
@@ -103,11 +97,12 @@ def shrink(
 @caching_compose_files()
 def shrink_to_required_kinds(result: RunResult, investigation: Investigation) -> RunResult | None:
     """Shrink only until the run has no kind of fault that its failure does not need. Return None if that fails."""
-    if result.test.trace or resolve(result.test)[1].script:
+    setup = setup_of(result.test)
+    if result.test.trace or setup.workload.script:
         return None
     investigation.subject = result
-    attempts = ShrinkAttempts(investigation, Workers(), Checkpoint())
-    _run_passes(attempts, coarse_passes(_extra_seeds(result), removes_kinds_first=True))
+    attempts = ShrinkAttempts(setup, investigation, Workers(), Checkpoint())
+    _run_passes(attempts, coarse_passes(_extra_seeds(setup), removes_kinds_first=True))
     return attempts.smallest if has_only_required_kinds(attempts.smallest, attempts.checkpoint) else None
 
 
@@ -116,14 +111,13 @@ def renumbered(result: RunResult, investigation: Investigation) -> RunResult:
 
     A fault's id seeds its random choices, so other seeds are also tried if attempts are cheap.
     """
+    setup = setup_of(result.test)
     investigation.subject = result
-    attempts = ShrinkAttempts(investigation, Workers(), Checkpoint())
+    attempts = ShrinkAttempts(setup, investigation, Workers(), Checkpoint())
     attempts.set_budget(POLISH_BUDGET)
     try:
-        attempts.try_in_order(
-            numbered_faults(result.test), 0 if runtime_kind_for(result.test).is_expensive else SEEDS_OF_NODES
-        )
-        attempts.run_reduction(partial(faults_as_injected, hints_of(attempts.smallest)))
+        attempts.try_in_order(numbered_faults(result.test), 0 if setup.kind.is_expensive else SEEDS_OF_NODES)
+        attempts.run_reduction(partial(faults_as_injected, attempts.hints))
     except KeyboardInterrupt:  # Ctrl-C must not lose the run.
         return replace(result, interrupted=True)
     return attempts.smallest
@@ -138,11 +132,15 @@ def _result_of(attempts: ShrinkAttempts) -> RunResult | None:
     return None if size_of(attempts.smallest) > size_of(attempts.original) else attempts.result
 
 
-def _extra_seeds(result: RunResult) -> int:
-    if runtime_kind_for(result.test).is_expensive:
+def _extra_seeds(setup: Setup) -> int:
+    if setup.kind.is_expensive:
         return 0
-    deployment = deploy(resolve(result.test)[0], result.test)
-    return SEEDS_OF_SERVICES if isinstance(deployment.platform, Programs) else SEEDS_OF_NODES
+    return SEEDS_OF_SERVICES if _is_service(setup) else SEEDS_OF_NODES
+
+
+def _is_service(setup: Setup) -> bool:
+    """Whether the servers are an asyncio service, as opposed to Python nodes."""
+    return isinstance(setup.deployment.platform, Programs)
 
 
 def _run_passes(attempts: ShrinkAttempts, passes: Sequence[Pass]) -> bool:

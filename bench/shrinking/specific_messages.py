@@ -19,8 +19,6 @@ from splitbrain.nemesis.affected_message import AffectedMessage
 from splitbrain.nemesis.fault import Fault
 
 from ..definition.test import Test
-from ..runner.preparation import resolve
-from ..runner.prepared_run import deploy
 from ..runtimes.nodes.host import messages_of
 from ..runtimes.nodes.links import NetworkProfile
 from .failure_hints import FailureHints
@@ -57,7 +55,7 @@ def with_one_message_class(hints: FailureHints, test: Test) -> Iterator[Test]:
     random_faults = _random_faults(test)
     if not random_faults:
         return
-    handled = messages_of(deploy(resolve(test)[0], test).servers)
+    handled = messages_of(hints.setup.with_test(test).deployment.servers)
     affected = (message.type for message in hints.run.timing.affected_messages)
     for name in dict.fromkeys((*handled, *affected)):
         concentrated = partial(replace, type=name, rate=CONCENTRATED_RATE, at=0, lasts=test.time, until=None)

@@ -15,8 +15,8 @@ from splitbrain.reports.model.failure import failure_of
 
 from ..definition.recorded_walk import repeats_walk, with_steps
 from ..definition.test import Test
+from ..pipeline.preparation import prepare
 from ..pipeline.run import RunResult
-from ..runner.preparation import prepare
 from ..walks.translation import steps_of
 from .attempts import ShrinkAttempts
 from .passes import Candidates, remove_chunks

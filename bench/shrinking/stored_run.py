@@ -22,13 +22,13 @@ from splitbrain.support.interrupts import INTERRUPTS
 
 from ..diagnosis.trace_rerun import TraceRerun
 from ..investigation import Investigation, NotSaved
+from ..pipeline.preparation import prepare
 from ..pipeline.run import KEEPS_FAILURE, Recording, RunResult, run, store
 from ..pipeline.run_settings import Annotations
 from ..pipeline.run_writer import report_of
-from ..runner.preparation import prepare, resolve
 from ..runner.progress import Progress
 from ..runner.replay_command import replay_command
-from ..runtimes.registry import runtime_kind_for
+from ..setup.setup import setup_of
 from ..storage.file_names import EXTENDED_DIR, REPORT, SHRUNK_DIR
 from ..storage.run_directory import read_servers, save_key_events, wrap_os_errors
 from ..time_budget import OutOfTime
@@ -53,13 +53,14 @@ class StoredRunShrinker:
     """
 
     def __init__(self, recorded: RunResult, directory: Path, investigation: Investigation) -> None:
-        self.checkpoint = checkpoint_of(recorded, directory)
+        setup = setup_of(recorded.test)
+        self.checkpoint = checkpoint_of(recorded, setup, directory)
         self._checkpoint_of_smallest = self.checkpoint
         self._attempt_count = len(self.checkpoint.tried)
         self.smallest = self._recorded = recorded
         self._directory = directory
         self._investigation = investigation
-        self._is_costly = runtime_kind_for(recorded.test).is_expensive
+        self._is_costly = setup.kind.is_expensive
         self._client_impact = ""  # the report's note on whether an invariant violation can reach clients
 
     @rare_collections()
@@ -253,8 +254,8 @@ def _complete_trace(result: RunResult, directory: Path, investigation: Investiga
 
 
 def _write_report(result: RunResult, directory: Path, smallest: CheckedRun | None = None) -> None:
-    _, workload = resolve(result.test)
-    page = report_of(result.test, _stored(result, directory), workload.checkers, smallest)
+    checkers = setup_of(result.test).workload.checkers
+    page = report_of(result.test, _stored(result, directory), checkers, smallest)
     with wrap_os_errors(directory / REPORT):
         output_file.write(directory / REPORT, [page.encode("utf-8", "backslashreplace")])
 

@@ -11,10 +11,7 @@ from ..campaign.execution.plan import CampaignPlan
 from ..campaign.execution.search_jobs import SearchJobs
 from ..definition.test import Test
 from ..pipeline.run import RunResult
-from ..runner.preparation import resolve
-from ..runner.prepared_run import deploy
 from ..runner.search_command import search_test
-from ..runtimes.registry import runtime_kind_for
 from ..search.cost_accounting import work_of
 
 PYTHON_LIMIT: Final = 80_000
@@ -31,9 +28,9 @@ def short_search(failed: Test, runs_dir: Path) -> Iterator[RunResult]:
     """
     first = Job(test=search_test(failed), runs_dir=str(runs_dir), skips_diagnosis=True)
     search = SearchJobs([first], None)  # The stored coverage table would make the result depend on earlier commands.
-    limit = EXTERNAL_LIMIT if runtime_kind_for(failed).is_expensive else PYTHON_LIMIT
-    servers = deploy(resolve(first.test)[0], first.test).servers
-    remaining = limit * USUAL_SERVERS // max(USUAL_SERVERS, len(servers))
+    (setup,) = search.setups
+    limit = EXTERNAL_LIMIT if setup.kind.is_expensive else PYTHON_LIMIT
+    remaining = limit * USUAL_SERVERS // max(USUAL_SERVERS, len(setup.groups))
     for job in CampaignPlan(tests=(first,)).remaining_jobs(()):
         results: list[RunResult] = []
         row = run_job(search.planned(job), on_result=results.append)

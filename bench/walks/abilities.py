@@ -5,12 +5,10 @@ from dataclasses import dataclass
 from typing import Final, Literal
 
 from splitbrain.nemesis.family import FAMILIES, PACKETS
-from splitbrain.nemesis.selection import is_swarm, tolerates
+from splitbrain.nemesis.selection import allowed, demanded, is_swarm, parse, tolerates
 from splitbrain.systems.traits import clients_choose_server, retries_requests
 
-from ..definition.test import Test
-from ..runner.preparation import resolve, selected_families
-from ..runner.prepared_run import deploy
+from ..setup.setup import Setup
 
 type Trait = Literal["peers", "failover", "routing", "retries"]
 """There are other servers; a majority of the group takes over; clients choose their server; they repeat requests."""
@@ -31,17 +29,10 @@ class Abilities:
     traits: frozenset[Trait]
 
 
-def abilities_of(test: Test, without: Collection[str] = ()) -> Mapping[str, Abilities]:
+def abilities_of(setup: Setup, without: Collection[str] = ()) -> Mapping[str, Abilities]:
     """Return the abilities of each group, by its name. The fault types `without` count as not selected."""
-    system, _ = resolve(test)
-    groups = deploy(system, test).groups
-    model = system.fault_model.among(groups)
-    selected = selected_families(test)
-    if is_swarm(test.faults):
-        selected.update(SEARCH_ONLY_FAMILIES)
-        if model.foreign and "partition" in selected:
-            selected.update(NETWORK_FAMILIES)
-    selected.difference_update(without)
+    system, groups, model = setup.system, setup.groups, setup.fault_model
+    selected = _selected_families(setup).difference(without)
     possible = [name for name in FAMILIES if model.foreign or name not in PACKETS]
     has_routing = clients_choose_server(system) or not model.traced
 
@@ -59,3 +50,26 @@ def abilities_of(test: Test, without: Collection[str] = ()) -> Mapping[str, Abil
         return Abilities(members, tolerated, tolerated & selected, traits)
 
     return {group: of_group(group) for group in dict.fromkeys(groups.values())}
+
+
+def _selected_families(setup: Setup) -> set[str]:
+    """Return the fault types that the test selects for a walk."""
+    faults, model = setup.test.faults, setup.fault_model
+    selected = set(parse(faults, model))
+    if is_swarm(faults):  # The test has the default `--faults`.
+        selected.update(("kill", "pause", "power"))
+        if clients_choose_server(setup.system):  # Lost and late responses test their retries.
+            selected.update(("packets.reset", "links.hold"))
+    if not model.traced:
+        # Add the selected fault types that test stronger guarantees, such as `old-messages`.
+        selected.update(demanded(faults, model))
+    # A Maelstrom program needs no power failures: a kill already loses its unsynced writes.
+    if setup.system.database is None:
+        selected.discard("power")
+    selected.intersection_update(allowed(model))
+
+    if is_swarm(faults):
+        selected.update(SEARCH_ONLY_FAMILIES)
+        if model.foreign and "partition" in selected:
+            selected.update(NETWORK_FAMILIES)
+    return selected

@@ -25,12 +25,12 @@ from splitbrain.systems.traits import clients_choose_server, promises_progress
 from ..definition.catalogue import is_users
 from ..definition.generators import Request
 from ..definition.test import Test
-from ..definition.workload import Calls, Workload
+from ..definition.workload import Calls
 from ..runner.controllers.stepped import Steps
-from ..runner.fault_phase import contacts_of
 from ..runner.progress import Extent
 from ..runner.recovery.spare_key import compares_replicas, with_spare_key
 from ..runner.requests.read_only import reads_of
+from ..setup.setup import Setup
 from .abilities import abilities_of
 from .audit import audit
 from .cluster import NO_MOMENT, Cluster, Pace
@@ -45,18 +45,17 @@ UNSYNCED_STARTS: Final = 0.1
 
 
 class Walker(Driver):
-    def __init__(
-        self, test: Test, system: System, workload: Workload, calls: Calls, steps: Sequence[WalkStep], first_unit: int
-    ) -> None:
+    def __init__(self, setup: Setup, calls: Calls, steps: Sequence[WalkStep], first_unit: int) -> None:
+        test, system = setup.test, setup.system
         model = system.fault_model
-        self._abilities = abilities = abilities_of(test)
+        self._abilities = abilities = abilities_of(setup)
         has_routing = any("routing" in group.traits for group in abilities.values())
-        contacts = [""] * test.clients if has_routing else contacts_of(test, system)
+        contacts = [""] * test.clients if has_routing else setup.contacts
         random = Random()  # Each step seeds it, so that removing one does not change the choices of the others.
         pace = Pace(model, test.timeout)
         if clients_choose_server(system):  # A course kit cannot know the solution's election timeout.
             pace.max_wait = max(pace.max_wait, test.timeout)
-        operations = Operations(calls, reads_of(workload, calls), random)
+        operations = Operations(calls, reads_of(setup.workload, calls), random)
         clients = Clients(lambda call, update: traffic.update(call, update))
         closing = _closing_requests(test, system, calls, operations, contacts)
         super().__init__(test, first_unit, pace.max_wait, clients, closing)

@@ -12,14 +12,14 @@ from msgspec.structs import replace
 from splitbrain import RunResult, Test, run
 from splitbrain.bench.campaign.execution.plan import with_early_heal
 from splitbrain.bench.investigation import Investigation
-from splitbrain.bench.runner.plan_kind import strategy_name
 from splitbrain.bench.search.cost_accounting import work_of
 from splitbrain.bench.search.coverage_table import CoverageTable
 from splitbrain.bench.search.risky_settings import with_aim
 from splitbrain.bench.search.run_coverage import coverage_of
 from splitbrain.bench.search.scheduler import Scheduler, kinds_of
 from splitbrain.bench.search.search_strategy import PlannedRun
-from splitbrain.bench.search.strategies import STRATEGIES
+from splitbrain.bench.search.strategies import STRATEGIES, strategy_name
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.errors import UsageError
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.model.failure import cause
@@ -57,13 +57,13 @@ def search(bug: KnownBug, test: Test, path: Path, cap: int, without: Sequence[st
     `without` names strategies and crash-point moves to disable. An interrupted run is not stored.
     """
     attempts = read_attempts(path)
-    kinds = [kind for kind in kinds_of(test) if kind not in without]
+    kinds = [kind for kind in kinds_of(setup_of(test)) if kind not in without]
     if not kinds:
         raise UsageError("--without disables every strategy of this test: keep at least one")
-    scheduler = Scheduler(test, kinds, CoverageTable(), fixed=bug.test)
+    scheduler = Scheduler(setup_of(test), kinds, CoverageTable(), fixed=bug.test)
     for number in range(cap):
         # Stored runs are planned too, which restores the scheduler's state.
-        planned = scheduler.next_test(number, with_early_heal(replace(test, seed=test.seed + number)))
+        planned = scheduler.next_test(number, setup_of(with_early_heal(replace(test, seed=test.seed + number))))
         if number == len(attempts):
             attempts.append(run_planned(bug, planned, without))
             write_attempts(path, attempts)

@@ -23,7 +23,8 @@ from splitbrain.bench.campaign.execution.pool import Pool
 from splitbrain.bench.campaign.execution.row import NOT_STARTED, ResultRow
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.definition.test import Test
-from splitbrain.bench.runner.preparation import plan_of
+from splitbrain.bench.pipeline.preparation import plan_of
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.nemesis.fault import Fault
 from splitbrain.nemesis.selection import NONE
 from splitbrain.support.cores import cores
@@ -69,7 +70,7 @@ def found_by(row: ResultRow) -> tuple[str, ...]:
 
 def needed(pool: Executor, test: Test) -> tuple[str, ...]:
     """The fault families without which the same run finds nothing."""
-    faults = plan_of(test).faults
+    faults = plan_of(setup_of(test)).faults
     families = sorted({fault.family for fault in faults})
     rows: list[ResultRow] = []
     jobs = (Job(number=index, test=without(test, family, faults)) for index, family in enumerate(families))

@@ -18,11 +18,12 @@ from unittest.mock import patch
 
 from splitbrain import Budget, Test, run
 from splitbrain.bench.investigation import Investigation
+from splitbrain.bench.pipeline.preparation import stored_plan
 from splitbrain.bench.pipeline.run import Recording, RunResult
 from splitbrain.bench.runner.progress import Progress
 from splitbrain.bench.shrinking import workers
 from splitbrain.bench.shrinking.shrinker import shrink
-from splitbrain.bench.storage.run_directory import read_plan, read_recorded
+from splitbrain.bench.storage.run_directory import read_recorded
 from splitbrain.bench.time_budget import TimeBudget, process_tree_cpu_seconds
 from splitbrain.reports.model.failure import cause
 from splitbrain.support.processor_time import processor_time
@@ -65,7 +66,8 @@ class Meter:
 
 
 def row(directory: Path, seconds: float) -> str:
-    recorded = run(read_recorded(directory).test, recording=Recording(read_plan(directory), ""))
+    test = read_recorded(directory).test
+    recorded = run(test, recording=Recording(stored_plan(test, directory), ""))
     if not recorded.found_by:
         return f"| {directory} | does not fail any more |"
     meter = Meter()

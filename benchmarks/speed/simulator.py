@@ -28,11 +28,12 @@ import click
 
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.definition.test import Test
+from splitbrain.bench.pipeline.preparation import prepare
 from splitbrain.bench.pipeline.run import run
-from splitbrain.bench.runner.preparation import resolve
 from splitbrain.bench.runner.runner import Runner
 from splitbrain.bench.runtimes.actions import Action, Completed, Invoke
 from splitbrain.bench.runtimes.node_simulator import Simulation
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.journal import MemoryJournal
 from splitbrain.nemesis.plan import Outline, Plan
@@ -95,7 +96,7 @@ def test_of(system: str, servers: int | None, seed: int) -> Test:
 def record(test: Test) -> Recording:
     """Run a test once and record the runner's actions."""
     simulation = new_simulation(test, Options())
-    runner = Runner(test, *resolve(test), Plan((), Outline(test.time)), MemoryJournal())
+    runner = Runner(prepare(test, Plan((), Outline(test.time))), MemoryJournal())
     steps = []
     while not runner.done:
         actions, wake = tuple(runner.next(simulation.now)), runner.wake
@@ -130,7 +131,7 @@ class Throughput:
 def throughput(test: Test, options: Options) -> Throughput:
     """Run closed-loop clients that send the workload's probe requests."""
     simulation = new_simulation(test, options)
-    _, workload = resolve(test)
+    workload = setup_of(test).workload
     probes = cycle(workload.calls(test, stream(test.seed, "benchmark")).probes)
     numbers = count()
     thread_of: dict[int, int] = {}

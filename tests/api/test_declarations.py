@@ -5,6 +5,7 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
+from setups import setup_with
 
 from splitbrain import (
     Calls,
@@ -19,7 +20,6 @@ from splitbrain import (
     run,
 )
 from splitbrain.bench.definition import catalogue
-from splitbrain.bench.runner.prepared_run import deploy
 
 numpy = pytest.importorskip("numpy")
 
@@ -128,4 +128,4 @@ def test_system_durations_and_groups_are_validated() -> None:
         replace(PING.fault_model, groups={"server": 1})  # type: ignore[dict-item]
     alone = replace(PING, deploy=lambda servers, bug: replace(PING.deploy(servers, bug), groups={}))
     with pytest.raises(SplitbrainError, match="deploy returned no group for s1: add it to `groups`"):
-        deploy(alone, Test(system="ping_pong", seed=1))
+        setup_with(alone)

@@ -11,6 +11,7 @@ from pathlib import Path
 import msgspec
 import pytest
 from made_up_runs import RUN, SITES, STORE, MadeUpRuns
+from setups import hints_for
 from stored_plans import stored
 
 from splitbrain import Fault, Request, Test, run
@@ -21,7 +22,6 @@ from splitbrain.bench.investigation import Investigation, NotSaved
 from splitbrain.bench.search import search_run
 from splitbrain.bench.secondary_failures import PARTIAL_WORKLOAD_WARNING, saved_secondary_failures
 from splitbrain.bench.shrinking.drop_interval import fault_intervals, without_intervals
-from splitbrain.bench.shrinking.failure_hints import hints_of
 from splitbrain.bench.shrinking.keep_interval import late_excerpt
 from splitbrain.bench.shrinking.passes import remove_by_probability
 from splitbrain.bench.shrinking.stored_run import shrink_and_save
@@ -197,7 +197,7 @@ def test_random_removal_keeps_exactly_the_required_items(count):
 def three_pauses():
     faults = [Fault(family="pause", on="s1", at=f"{at}s", lasts="1s") for at in (1, 3, 5)]
     requests = [Request("ping", input=at, thread=0, at=at * SECOND) for at in range(7)]
-    return hints_of(run(Test("ping_pong", schedule=faults, requests=requests, time="7s")))
+    return hints_for(run(Test("ping_pong", schedule=faults, requests=requests, time="7s")))
 
 
 def test_a_step_is_removed_with_its_time_and_requests(three_pauses):

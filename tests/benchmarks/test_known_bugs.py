@@ -12,9 +12,8 @@ from store_clients import site_of
 
 from splitbrain import Budget, History, Operation, Test
 from splitbrain.bench.definition import catalogue
-from splitbrain.bench.runner.preparation import families, resolve
-from splitbrain.bench.runner.prepared_run import deploy
-from splitbrain.bench.runtimes.registry import kind_of
+from splitbrain.bench.pipeline.preparation import families
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.errors import UsageError
 from splitbrain.nemesis.fault import Effect
 from splitbrain.nemesis.schedule_file import load_schedule
@@ -40,10 +39,10 @@ def test_bug_definitions_have_valid_references(bug):
     if server.program == "weed":
         pytest.importorskip("botocore")
     test = Test(server.tested, seed=1, network="loopback", **bug.test)
-    system, _ = resolve(test)
-    assert {server.program, *server.beside} <= programs_of(system.database).keys()
+    setup = setup_of(test)
+    assert {server.program, *server.beside} <= programs_of(setup.system.database).keys()
     assert not test.schedule
-    assert families(test, system, deploy(system, test), kind_of(system, test))
+    assert families(setup)
     assert bug.test.keys() <= {"workload", "options", "servers", "keys", "faults"}
     assert callable(getattr(symptoms, bug.symptom))
 

@@ -45,7 +45,7 @@ class MadeUpRuns:
         monkeypatch.setattr(RunAnalysis, "_trace_programs", lambda _: step("story") or (None, None))
         monkeypatch.setattr(RunAnalysis, "_check_determinism", lambda _, **__: step("repeat"))
         monkeypatch.setattr("splitbrain.bench.pipeline.run_writer.render", lambda *_, **__: step("page") or "a page")
-        monkeypatch.setattr("splitbrain.bench.runner.preparation.require_options", lambda *_, **__: None)
+        monkeypatch.setattr("splitbrain.bench.pipeline.preparation.require_options", lambda *_, **__: None)
         monkeypatch.setattr("splitbrain.bench.campaign.orchestration.require_runnable", lambda *_: None)
         run_campaigns_in_process(monkeypatch)
 

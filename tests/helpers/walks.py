@@ -5,6 +5,7 @@ from random import Random
 from msgspec.structs import replace
 
 from splitbrain import Outline, Plan, WalkStep
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.bench.walks.abilities import abilities_of
 from splitbrain.bench.walks.planning import draw_steps
 
@@ -16,5 +17,5 @@ def walk(*moves, group=""):
 
 def drawn(test, number, count=30):
     """The test with the walk of this number, as a search would draw it."""
-    steps = draw_steps(abilities_of(test), count, number, Random(number))
+    steps = draw_steps(abilities_of(setup_of(test)), count, number, Random(number))
     return replace(test, plan=Plan([], Outline(test.time), steps=steps))

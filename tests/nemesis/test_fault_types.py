@@ -3,7 +3,8 @@
 import pytest
 
 from splitbrain import Fault, Test, UsageError, run
-from splitbrain.bench.runner.preparation import plan_of
+from splitbrain.bench.pipeline.preparation import plan_of
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.nemesis.cluster.primitives import Primitive
 from splitbrain.nemesis.family import FAMILIES
 from splitbrain.nemesis.faults.messages import MessageLoss
@@ -21,7 +22,7 @@ def new_type(monkeypatch):
 
 @pytest.mark.parametrize("group", ["swarm", "messages", "network"])
 def test_a_new_type_joins_its_groups(group, new_type):
-    plans = (plan_of(Test("raft", seed=seed, faults=group)) for seed in range(40))
+    plans = (plan_of(setup_of(Test("raft", seed=seed, faults=group))) for seed in range(40))
     assert any(fault.family == new_type.name for plan in plans for fault in plan.faults)
 
 

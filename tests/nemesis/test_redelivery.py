@@ -6,7 +6,8 @@ import pytest
 from clusters.cluster import MS, Cluster
 
 from splitbrain import Context, Message, Node, Test
-from splitbrain.bench.runner.preparation import plan_of
+from splitbrain.bench.pipeline.preparation import plan_of
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.systems.raft import system
 
 
@@ -83,5 +84,5 @@ def test_the_fault_model_can_forbid_redelivery(promise):
 
 @pytest.mark.parametrize("faults", ["swarm", "old-messages,partition"])
 def test_the_planner_schedules_redelivery(faults):
-    plans = (plan_of(Test("paxos", seed=seed, faults=faults)) for seed in range(60))
+    plans = (plan_of(setup_of(Test("paxos", seed=seed, faults=faults))) for seed in range(60))
     assert any(each.family == "old-messages" and each.delay for plan in plans for each in plan.faults)

@@ -3,7 +3,7 @@
 import pytest
 
 from splitbrain import Invocation, Test, UsageError
-from splitbrain.bench.runner.preparation import resolve
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.systems.large_values import small_value, with_large_values
 
 
@@ -28,4 +28,4 @@ def test_a_torn_or_mixed_value_is_not_a_number():
 )
 def test_the_option_is_refused_where_it_would_do_nothing(system, workload, error):
     with pytest.raises(UsageError, match=error):
-        resolve(Test(system, workload=workload, options={"values": "large"}))
+        setup_of(Test(system, workload=workload, options={"values": "large"}))

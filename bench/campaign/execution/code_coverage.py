@@ -17,10 +17,9 @@ from splitbrain.systems import system as contract
 
 from ...definition import catalogue
 from ...definition.test import Test
-from ...runner.preparation import resolve
-from ...runner.prepared_run import deploy
 from ...runtimes.registry import runtime_kind_for
 from ...runtimes.services.machine.modules import SPLITBRAIN_PACKAGE, registered_services
+from ...setup.setup import setup_of
 from .row import Arcs
 
 BUNDLED_SYSTEMS_DIR: Final = Path(contract.__file__).resolve().parent
@@ -62,10 +61,8 @@ def _patterns(test: Test) -> tuple[list[str], list[str]]:
         return [f"{BUNDLED_SYSTEMS_DIR}/{pattern}" for pattern in ALGORITHMS], [
             f"{BUNDLED_SYSTEMS_DIR}/{pattern}" for pattern in SCAFFOLDING
         ]
-    system, _ = resolve(test)
-    factories = (
-        factory.func if isinstance(factory, partial) else factory for factory in deploy(system, test).servers.values()
-    )
+    servers = setup_of(test).deployment.servers
+    factories = (factory.func if isinstance(factory, partial) else factory for factory in servers.values())
     modules = {
         declared.partition(":")[0],
         *(getattr(factory, "__module__", SPLITBRAIN_PACKAGE) for factory in factories),

@@ -9,8 +9,8 @@ from msgspec.structs import replace
 
 from ...definition import catalogue
 from ...definition.user_files import hashes
-from ...runner.preparation import provenance_of
 from ...runtimes.provenance import Provenance, differences
+from ...setup.setup import setup_of
 from .job import Job
 
 
@@ -19,7 +19,7 @@ def provenance_by_system(tests: Iterable[Job]) -> dict[str, Provenance]:
     by_system: dict[str, Provenance] = {}
     for job in reversed([*tests]):
         system = job.test.system
-        provenance = by_system.get(system) or provenance_of(job.test)
+        provenance = by_system.get(system) or setup_of(job.test).provenance()
         files = provenance.files | hashes(job.test)  # Each test may add its own workload and programs.
         by_system[system] = replace(provenance, files=files)
     return dict(sorted(by_system.items()))

@@ -18,11 +18,10 @@ from splitbrain.systems.database import programs_of
 
 from ...definition.test import Test
 from ...definition.user_files import file_hash, programs_on_path, project_files_of
-from ...runner.preparation import resolve
 from ...runtimes.adapters.programs import chosen_programs, find
 from ...runtimes.capabilities import require_platform
 from ...runtimes.provenance import Provenance, differences
-from ...runtimes.registry import runtime_kind_for
+from ...setup.setup import setup_of
 from .code_version import provenance_by_system
 from .job import Job
 
@@ -63,8 +62,9 @@ def mismatches(expected: Inventory, found: Inventory) -> Iterator[str]:
 def require_runnable(tests: Sequence[Job]) -> None:
     """Raises UsageError if this machine lacks the platform or the simulator that a test needs."""
     for job in tests:
-        require_platform(runtime_kind_for(job.test).capabilities(job.test), job.test)
-        if resolve(job.test)[0].fault_model.traced:  # Its servers are external programs in the simulator.
+        setup = setup_of(job.test)
+        require_platform(setup.kind.capabilities(job.test), job.test)
+        if setup.is_traced:
             load("splitbrain.bench.runtimes.tracer.simulation:require_tracer")()
 
 
@@ -78,7 +78,7 @@ def _programs(test: Test) -> dict[str, str]:
     """The path of each program that the test starts on this machine."""
     if test.remote is not None:
         return {}
-    database = resolve(test)[0].database  # the system's adapter, if it has one
+    database = setup_of(test).system.database  # the system's adapter, if it has one
     declared = {} if database is None else programs_of(database)
     if not declared:
         return programs_on_path(test)

@@ -57,7 +57,6 @@ from ...investigation import Investigation
 from ...pipeline.run import Progress, Recording, RunResult, run, store
 from ...pipeline.run_settings import Annotations
 from ...regression.stored_test import run_controlled
-from ...runner.preparation import resolve
 from ...runner.replay_command import command, replay_command
 from ...runtimes.crashes.crash import message_with_line, origin_of
 from ...runtimes.registry import runtime_kind_for
@@ -66,6 +65,7 @@ from ...search.knob_choice import with_knobs, without_knobs
 from ...search.run_coverage import coverage_of
 from ...search.search_run import SearchRun
 from ...search.strategies import search_run_of
+from ...setup.setup import setup_of
 from ...storage.run_directory import run_path
 from ...time_budget import OutOfTime, TimeBudget
 from ...verdict_guard import VerdictGuard
@@ -248,7 +248,7 @@ class _JobRunner:
             or msgspec.UNSET,
         )
         if required_faults is not None:
-            exclusion = excluding_advice(result.test, resolve(result.test)[0], required_faults)
+            exclusion = excluding_advice(setup_of(result.test), required_faults)
             row = replace(row, required_kinds=kinds_of(required_faults), exclusion=exclusion or msgspec.UNSET)
         if job.purpose is JobPurpose.SHRINK:
             row = replace(row, shrinking="; ".join(guard.notes) or shrink_note)

@@ -19,21 +19,20 @@ from typing import get_args
 from msgspec import UNSET
 from msgspec.structs import replace
 
-from splitbrain.errors import ContractError, SplitbrainError
+from splitbrain.errors import ContractError, UsageError
 from splitbrain.nemesis.selection import allowed, is_swarm
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.search_cost import RunKind
 
 from ...definition.choices import with_choices
 from ...definition.test import Test, run_id
-from ...runner.preparation import resolve
-from ...runner.prepared_run import deploy
 from ...search.coverage_table import CoverageTable, key_of, read_table, write_tables
-from ...search.crash_points.planning import is_traced, short_run_of
+from ...search.crash_points.planning import short_run_of
 from ...search.knob_choice import draw_knobs, open_knobs, with_knobs
 from ...search.scheduler import Scheduler, kinds_of, rotation_of
 from ...search.untested import never_tested
 from ...search.workload_choice import open_workloads, workload_for
+from ...setup.setup import Setup, setup_of
 from ...storage.file_names import SITES
 from ...walks.abilities import abilities_of
 from ...walks.planning import possible_pairs
@@ -68,13 +67,14 @@ class SearchJobs:
         self._tests = tests
         self._runs_dir = runs
         self._test_count = len(tests) or 1
-        self._rotations = [rotation_of(job.test) for job in tests]
-        self._workloads = [open_workloads(job.test, job.fixed) for job in tests]
-        self._knobs = [open_knobs(job.test) for job in tests]
+        self.setups = setups = [setup_of(job.test) for job in tests]
+        self._rotations = [rotation_of(setup) for setup in setups]
+        self._workloads = [open_workloads(setup, job.fixed) for setup, job in zip(setups, tests, strict=True)]
+        self._knobs = [open_knobs(setup) for setup in setups]
         # A test that can have only random faults needs no scheduler, and only a traced test has a coverage table.
-        kinds = [kinds_of(job.test) for job in tests]
+        kinds = [kinds_of(setup) for setup in setups]
         searched = {index: job for index, job in enumerate(tests) if kinds[index] != ("drawn",)}
-        self._table_keys = {index: key_of(job.test) for index, job in searched.items() if is_traced(job.test)}
+        self._table_keys = {index: key_of(job.test) for index, job in searched.items() if setups[index].is_traced}
         if runs and campaign and self._table_keys and not (campaign / SITES).exists():
             write_tables(campaign, {key: read_table(runs, key) for key in self._table_keys.values()})
         self._schedulers: dict[int, Scheduler] = {}
@@ -83,7 +83,7 @@ class SearchJobs:
             key = self._table_keys.get(index)
             table = read_table(campaign or runs, key) if runs and key else CoverageTable()
             # The search must not change the `fixed` test fields, which the user has set.
-            self._schedulers[index] = Scheduler(job.test, allowed_kinds, table, job.fixed)
+            self._schedulers[index] = Scheduler(setups[index], allowed_kinds, table, job.fixed)
         self._initial_schedulers = deepcopy(self._schedulers)
 
     def is_ready(self, job: Job) -> bool:
@@ -93,21 +93,22 @@ class SearchJobs:
 
     def planned(self, job: Job) -> Job:
         """Apply the search's choices to a job, which must be the first ready job of its test."""
-        if not self._rotations:
+        if not self.setups:
             return job
         if job.number < self._test_count and self._has_short_runs:
-            job = replace(job, short_test=short_run_of(job.test) or UNSET)
+            job = replace(job, short_test=short_run_of(self.setups[job.number].with_test(job.test)) or UNSET)
         return self._planned(job, self._schedulers.get(job.number % self._test_count))
 
     def outlook(self) -> Outlook:
         """Predict the further runs of each test. This does not affect the search."""
         forecasts: defaultdict[str, list[Forecast]] = defaultdict(list)
         with_default_faults = set()
-        for index, test in enumerate(job.test for job in self._tests):
+        for index, setup in enumerate(self.setups):
+            test = setup.test
             if not (test.schedule or test.plan or test.probe):
                 upcoming = self._forecast(index) if index in self._schedulers else Forecast()
-                forecasts[test.system].append(_with_limits(upcoming, test))
-                if _has_default_faults(test):
+                forecasts[test.system].append(_with_limits(upcoming, setup))
+                if _has_default_faults(setup):
                     with_default_faults.add(test.system)
         return Outlook(dict(forecasts), frozenset(with_default_faults))
 
@@ -156,8 +157,8 @@ class SearchJobs:
         if scheduler is None:
             return job
         try:
-            planned_run = scheduler.next_test(run_number, job.test)
-        except ContractError:
+            planned_run = scheduler.next_test(run_number, self.setups[test_index].with_test(job.test))
+        except ContractError, UsageError:
             if not knobs:
                 raise
             return job  # The system cannot be deployed with these values, which the job's row will report.
@@ -169,24 +170,16 @@ class SearchJobs:
         )
 
 
-def _with_limits(upcoming: Forecast, test: Test) -> Forecast:
-    try:
-        has_files = is_traced(test) and resolve(test)[0].database is not None
-        pairs = possible_pairs(abilities_of(test), has_files=has_files) if "walk" in kinds_of(test) else ()
-        return changed(upcoming, pairs=pairs, never_tested=tuple(never_tested(test)))
-    except SplitbrainError:  # Its runs have reported this.
-        return upcoming
+def _with_limits(upcoming: Forecast, setup: Setup) -> Forecast:
+    has_files = setup.is_traced and setup.system.database is not None
+    pairs = possible_pairs(abilities_of(setup), has_files=has_files) if "walk" in kinds_of(setup) else ()
+    return changed(upcoming, pairs=pairs, never_tested=tuple(never_tested(setup)))
 
 
-def _has_default_faults(test: Test) -> bool:
+def _has_default_faults(setup: Setup) -> bool:
     """A system that tolerates no faults needs `--faults none`, which then excludes nothing."""
-    if test.faults != "none":
-        return is_swarm(test.faults)
-    try:
-        system, _ = resolve(test)
-        return not allowed(system.fault_model.among(deploy(system, test).groups))
-    except SplitbrainError:  # Its runs have reported this.
-        return False
+    faults = setup.test.faults
+    return not allowed(setup.fault_model) if faults == "none" else is_swarm(faults)
 
 
 def _with_test(job: Job, test: Test) -> Job:

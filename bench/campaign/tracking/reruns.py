@@ -25,7 +25,8 @@ from splitbrain.reports.metrics.search_cost import SearchCost
 from ...definition.choices import stands_for_walks
 from ...definition.recorded_walk import is_reduced
 from ...definition.test import Test
-from ...runner.preparation import plan_of
+from ...pipeline.preparation import plan_of
+from ...setup.setup import setup_of
 from ...storage.file_names import SHRUNK_DIR
 from ...storage.run_directory import read_recorded, read_results
 from ..execution.confirmation import FailureToConfirm
@@ -144,7 +145,7 @@ class RerunJobs:
 def with_plan(test: Test) -> Test:
     """Pin the fault schedule that the test's seed generates. If generation fails, return the test unchanged."""
     with suppress(SplitbrainError):
-        return replace(test, plan=plan_of(test))
+        return replace(test, plan=plan_of(setup_of(test)))
     return test
 
 

@@ -9,11 +9,12 @@ from typing import Final
 
 from splitbrain.nemesis.family import FILE_ERRORS, type_of
 from splitbrain.nemesis.fault import Effect, Fault
-from splitbrain.systems.system import FaultModel, System, Tolerance, deployment_of
+from splitbrain.systems.system import FaultModel, System, Tolerance
 from splitbrain.systems.traits import has_verified_declaration
 
 from ...definition import catalogue
 from ...definition.test import Test
+from ...setup.setup import Setup
 from .run_metrics import RunMetrics
 
 EXCLUSIONS: Final[Sequence[tuple[Sequence[str], str, Mapping[str, object]]]] = (
@@ -25,15 +26,13 @@ EXCLUSIONS: Final[Sequence[tuple[Sequence[str], str, Mapping[str, object]]]] = (
 """The fault types that systems often do not promise to survive, the most demanding first, and the excluding fields."""
 
 
-def declaration_with(test: Test, only: Collection[str] = (), /, **changes: object) -> str:
+def declaration_with(setup: Setup, only: Collection[str] = (), /, **changes: object) -> str:
     """Return the system's declaration with changed fields, as in `tolerance=Tolerance(kill=1, disk_errors=True)`.
 
     Of several groups, it lists `only` these, or those that leave such a field undeclared, or those that would change.
     """
-    system = catalogue.system(test.system, test.mode, test.workload, test.options)
-    groups = deployment_of(system, test.servers, test.bug, test.options).groups
-    fields = {group: asdict(each) for group, each in system.fault_model.among(groups).groups.items()}
-    if len(fields) == 1 and system.database is not None:  # `store()` and `external()` have this keyword.
+    fields = {group: asdict(each) for group, each in _declared_tolerances(setup).items()}
+    if len(fields) == 1 and setup.declared.database is not None:  # `store()` and `external()` have this keyword.
         return f"tolerance={_call(next(iter(fields.values())), changes)}"
     undeclared = [group for group, each in fields.items() if any(each[name] is None for name in changes)]
     changed = [group for group, each in fields.items() if each | changes != each]
@@ -42,34 +41,36 @@ def declaration_with(test: Test, only: Collection[str] = (), /, **changes: objec
 
 def enabling_advice(run: RunMetrics, fault: Fault) -> str:
     """Name the declaration that allows a refused fault. Return "" if it is allowed, or the user has none to edit."""
-    test, fault_type = run.test, type_of(fault.family)
-    if not _is_editable(test, run.system):
+    setup, groups, fault_type = run.setup, run.groups, type_of(fault.family)
+    if not _is_editable(setup.test, setup.system):
         return ""
-    groups = deployment_of(run.system, test.servers, test.bug, test.options).groups
-    # The declared model, because a mode may have narrowed that of the run.
-    declared = catalogue.system(test.system, test.mode, test.workload, test.options).fault_model
-    model = replace(run.system.fault_model, groups=declared.groups).among(groups)
+    model = replace(setup.fault_model, groups=_declared_tolerances(setup))
     named = [name for name in map(str.strip, fault.on.split(",")) if name in groups]
     tolerances = [model.tolerance(groups[name]) for name in named or groups]
     if any(fault_type.is_tolerated(tolerance, model) for tolerance in tolerances):
         return ""
     missing = {field: least for field, least in fault_type.enabled_by if not getattr(tolerances[0], field)}
-    return f"to allow {fault.family}, declare `{declaration_with(test, **missing)}`" if missing else ""
+    return f"to allow {fault.family}, declare `{declaration_with(setup, **missing)}`" if missing else ""
 
 
-def excluding_advice(test: Test, system: System, required: Iterable[Effect]) -> str:
+def excluding_advice(setup: Setup, required: Iterable[Effect]) -> str:
     """Name the declaration that excludes one of a failure's required faults, unless the user has asked for them."""
-    if system.database is None or not _is_editable(test, system):
+    system, group_of = setup.system, setup.groups
+    if system.database is None or not _is_editable(setup.test, system):
         return ""
     model, faults = system.fault_model, [effect for effect in required if effect.count]
-    group_of = deployment_of(system, test.servers, test.bug, test.options).groups
     for excluded, label, changes in EXCLUSIONS:
         targets = (target for effect in faults if effect.family in excluded for target in effect.targets)
         groups = sorted({group_of[target] for target in targets if target in group_of})
         if groups := [group for group in groups if _is_undeclared(model, group, changes)]:
-            declaration = declaration_with(test, groups, **changes)
+            declaration = declaration_with(setup, groups, **changes)
             return f"If the system does not promise to survive {label}, declare `{declaration}`"
     return ""
+
+
+def _declared_tolerances(setup: Setup) -> Mapping[str, Tolerance]:
+    """A mode may have narrowed the tolerances of the run."""
+    return setup.declared.fault_model.among(setup.groups).groups
 
 
 def _is_undeclared(model: FaultModel, group: str, fields: Iterable[str]) -> bool:

@@ -85,7 +85,7 @@ def _of_exit(crash: Crash, run: RunMetrics) -> Explanation:
         remark = f"during a disk stall, which may trigger the declared watchdog, {exits}"
         return Explanation(reason_codes.DISK_STALL_EXIT, question, remark, run.tolerance_of(crash.node).watchdog)
     if crash.excuse == "idle":
-        question = f"after skipped time, {crash.sentence}; {ExpiryDeclarations.of(run.test).advice()}"
+        question = f"after skipped time, {crash.sentence}; {ExpiryDeclarations(run.setup).advice()}"
         remark = f"after skipped time, which may trigger the declared expiry, {exits}"
         return Explanation(reason_codes.SKIPPED_TIME, question, remark, run.tolerance_of(crash.node).expiry)
     if crash.excuse == DISK_ERRORS:
@@ -106,8 +106,8 @@ def _undeclared_jump(time: int, sentence: str, run: RunMetrics) -> Iterator[Expl
     )
     if not run.test.beyond_tolerance and any(each.clock_jumps is None and size > each.jump for each, size in jumps):
         advice = (
-            f"declare `{declaration_with(run.test, clock_jumps=True)}` to count this as a failure, "
-            f"or `{declaration_with(run.test, clock_jumps=False)}` if the system relies on its wall clock"
+            f"declare `{declaration_with(run.setup, clock_jumps=True)}` to count this as a failure, "
+            f"or `{declaration_with(run.setup, clock_jumps=False)}` if the system relies on its wall clock"
         )
         yield Explanation(reason_codes.CLOCK_JUMP, f"after a clock jump, {sentence}; {advice}")
 
@@ -123,7 +123,7 @@ def _scheduled_expiry(failure: Failure, sentence: str, run: RunMetrics) -> Itera
     if not is_scheduled or {effect.family for effect in effects} != {"idle"}:
         return
     follows_skip = any(effect.started is not None and effect.started <= failure.time for effect in effects)
-    if follows_skip and ExpiryDeclarations.of(run.test).permits([failure]):
+    if follows_skip and ExpiryDeclarations(run.setup).permits([failure]):
         advice = "the declared `expiry` may explain this, so this run needs shorter `idle` faults or none"
         yield Explanation(reason_codes.SKIPPED_TIME, f"after skipped time, {sentence}; {advice}")
 

@@ -165,7 +165,7 @@ def _has_tried_everywhere(
 
 
 def _is_promised(run: RunMetrics, outage: Period, request: Operation) -> bool:
-    model = run.system.fault_model.among(run.groups)
+    model = run.setup.fault_model
     nonvoters = _nonvoters(run, outage.start)
     groups = {run.groups[name] for name in outage.away}
     for group in groups:

@@ -58,7 +58,7 @@ class Reach:
 
 def _groups(run: RunMetrics) -> Iterator[str | Caveat]:
     """A group that may be killed had a chance if the run had as many random kills as servers. So it is for pauses."""
-    model = run.system.fault_model.among(run.groups)
+    model = run.setup.fault_model
     began = [effect for effect in run.finished.effects if effect.started is not None]
     planned = {fault.unit: fault.family for fault in run.finished.faults}
     is_random = not (run.test.schedule or run.test.plan)

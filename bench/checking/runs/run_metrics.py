@@ -15,10 +15,9 @@ from splitbrain.nemesis.effects import coverage_name, disturbing_faults
 from splitbrain.nemesis.family import KILLS, PERMANENT
 from splitbrain.nemesis.fault import Effect
 from splitbrain.reports.model.run_counts import RunCounts
-from splitbrain.systems.system import Deployment, System, Tolerance
+from splitbrain.systems.system import Tolerance
 
-from ...definition.test import Test
-from ...definition.workload import Workload
+from ...setup.setup import Setup
 from .finished_run import FinishedRun
 from .leaders import Leaders
 from .writes import acknowledged_writes, was_served
@@ -27,14 +26,13 @@ from .writes import acknowledged_writes, was_served
 class RunMetrics:
     """The measurements that decide whether a run is inconclusive or has caveats. Times are in nanoseconds."""
 
-    def __init__(
-        self, test: Test, system: System, workload: Workload, deployment: Deployment, finished: FinishedRun
-    ) -> None:
-        self.test = test
-        self.system = system
-        self.workload = workload
+    def __init__(self, setup: Setup, finished: FinishedRun) -> None:
+        self.setup = setup
+        self.test = setup.test
+        self.system = setup.system
+        self.workload = setup.workload
         self.finished = finished
-        self.groups = deployment.groups
+        self.groups = setup.groups
         """The group of each server."""
         summary, effects = finished.summary, finished.effects
         self.faults_end = summary.ended_at if summary.healed_at is None else summary.healed_at
@@ -43,7 +41,7 @@ class RunMetrics:
         """The operations that reports count."""
         self.operations = self.after_warm_up if summary.has_extra_warm_up else finished.history.operations
         """The operations that count as tested: all but the warm-up's own requests."""
-        self.writes = acknowledged_writes(self.operations, workload.checkers)
+        self.writes = acknowledged_writes(self.operations, self.workload.checkers)
         """The acknowledged writes among them, or None if writes cannot be identified."""
         fault_phase_ids = {fault.unit for fault in disturbing_faults(finished.faults)}
         self.effective_faults = [

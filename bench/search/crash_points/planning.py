@@ -28,9 +28,7 @@ from splitbrain.systems.traits import has_verified_declaration
 
 from ...definition import catalogue
 from ...definition.test import Test
-from ...runner.preparation import resolve
-from ...runner.prepared_run import deploy
-from ...runtimes.registry import runtime_kind_for
+from ...setup.setup import Setup
 from ..coverage_table import CoverageTable
 from ..risky_settings import LARGE_VALUES
 
@@ -49,31 +47,26 @@ SHORT_RUN_MOVES: Final[tuple[Move, ...]] = ("restart", "depose")
 """The short run has the first of these that the test allows."""
 
 
-def leaves_faults_open(test: Test) -> bool:
+def leaves_faults_open(setup: Setup) -> bool:
     """Whether the test is simulated, and leaves its faults to the search."""
+    test = setup.test
     # The user has fixed the faults, the requests or the event order (`trace`), or asks for a special kind of test.
     is_chosen = test.plan or test.schedule or test.requests or test.trace or test.beyond_tolerance
-    if is_chosen or not runtime_kind_for(test).is_deterministic:
-        return False
-    return not resolve(test)[1].script  # A workload's script drives the whole run itself.
+    # A workload's script drives the whole run itself.
+    return setup.kind.is_deterministic and not (is_chosen or setup.workload.script)
 
 
-def is_traced(test: Test) -> bool:
-    """Whether the test runs external programs in the simulator, as opposed to nodes or services."""
-    return resolve(test)[0].fault_model.traced
-
-
-def may_choose_faults(test: Test) -> bool:
+def may_choose_faults(setup: Setup) -> bool:
     """Whether the test runs programs in the simulator, and leaves its faults to the search."""
-    return leaves_faults_open(test) and is_traced(test)
+    return leaves_faults_open(setup) and setup.is_traced
 
 
-def first_aim(test: Test) -> Aim | None:
+def first_aim(setup: Setup) -> Aim | None:
     """Return the initial crash-point parameters, or None if the test's faults are fixed or cannot target points."""
-    if not may_choose_faults(test):
+    if not may_choose_faults(setup):
         return None
-    system, _ = resolve(test)
-    fault_types = _fault_types(test)
+    test, system = setup.test, setup.system
+    fault_types = _fault_types(setup)
     kill: Family | None = "kill" if "kill" in fault_types else None
     power: Family | None = "power" if "power" in fault_types else None
     # For a Maelstrom program, a kill replaces a power failure: it loses unsynced writes too.
@@ -97,16 +90,15 @@ def first_aim(test: Test) -> Aim | None:
     )
 
 
-def short_run_of(test: Test) -> Test | None:
+def short_run_of(setup: Setup) -> Test | None:
     """Return a run that stores some data and has one fault, or None if the test has no such run.
 
     It precedes a search. Many mistakes in a declaration show only when a server must rejoin its cluster.
     """
-    if not may_choose_faults(test) or test.upgrade:
+    test = setup.test
+    if not may_choose_faults(setup) or test.upgrade or has_verified_declaration(setup.system):
         return None
-    if has_verified_declaration(resolve(test)[0]):
-        return None
-    fault_types = _fault_types(test)
+    fault_types = _fault_types(setup)
     for move in SHORT_RUN_MOVES:
         if fault_types.issuperset(FAULTS_OF_MOVE[move]):
             aim = Aim(("fill", move), at_changes=None, at_syncs=None, most=0)
@@ -147,13 +139,12 @@ def with_crash_point_plan(test: Test, initial_aim: Aim, table: CoverageTable, *,
     return replace(test, options=options, plan=Plan((), Outline(test.time), aim=aim))
 
 
-def _fault_types(test: Test) -> set[str]:
-    system, workload = resolve(test)
-    model = system.fault_model.among(deploy(system, test).groups)
+def _fault_types(setup: Setup) -> set[str]:
+    test, model = setup.test, setup.fault_model
     fault_types: set[str] = {*parse(test.faults, model)}
     if is_swarm(test.faults):  # the default selection
         fault_types |= {"power", "kill"}.intersection(allowed(model))
         # "idle" skips more than a day, so it needs a workload whose data is known not to expire.
-        if not catalogue.is_users(test.workload) and not workload.expires:
+        if not catalogue.is_users(test.workload) and not setup.workload.expires:
             fault_types.add("idle")
     return fault_types

@@ -3,7 +3,7 @@
 from splitbrain.nemesis.search_tuning import BRIEF_FAULTS, BRIEF_MOVES
 from splitbrain.reports.metrics.search_cost import SearchCost
 
-from ...definition.test import Test
+from ...setup.setup import Setup
 from ..risky_settings import aim_of, with_aim
 from ..search_strategy import PlannedRun, SearchState, SearchStrategy
 from .planning import first_aim, with_crash_point_plan
@@ -14,13 +14,13 @@ class CrashPointInjection(SearchStrategy):
     label = "crash-point injection"
     search_run = CrashPointRun
 
-    def applies(self, test: Test) -> bool:
-        return first_aim(test) is not None
+    def applies(self, setup: Setup) -> bool:
+        return first_aim(setup) is not None
 
-    def plan_run(self, test: Test, state: SearchState) -> PlannedRun:
-        aim = first_aim(test)
+    def plan_run(self, setup: Setup, state: SearchState) -> PlannedRun:
+        aim = first_aim(setup)
         assert aim is not None
-        test = with_crash_point_plan(test, aim, state.crash_points, enlarges_values=state.variant.large_values)
+        test = with_crash_point_plan(setup.test, aim, state.crash_points, enlarges_values=state.variant.large_values)
         if state.variant.is_brief and aim_of(test).enlarges_values:
             moves = tuple(move for move in aim_of(test).moves if move in BRIEF_MOVES)
             test = with_aim(test, moves=("fill", *moves), most=BRIEF_FAULTS)

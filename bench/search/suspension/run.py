@@ -9,8 +9,9 @@ from splitbrain.reports.formatting.text import truncate_text
 from splitbrain.reports.model.failure import failure_of
 
 from ...definition.test import Test
+from ...pipeline.preparation import plan_of
 from ...pipeline.run import RunResult
-from ...runner.preparation import plan_of
+from ...setup.setup import setup_of
 from ..search_run import MAX_QUOTED_CHARS, SearchRun
 from ..walks import has_tested_little
 from .localization import likeliest_site, localize_race
@@ -23,7 +24,8 @@ class SuspensionRun(SearchRun):
         # Fall back only if suspensions (`stalls`) were the only faults, and the random run would have none.
         has_only_stalls = all(fault.family == "upgrade" for fault in result.plan.faults)
         has_only_upgraded = bool(test.upgrade) and result.grade == "valid" and not self.coverage.stalled
-        if has_only_stalls and (has_only_upgraded or has_tested_little(result)) and not plan_of(random_test).stalls:
+        is_useless = has_only_stalls and (has_only_upgraded or has_tested_little(result))
+        if is_useless and not plan_of(setup_of(random_test)).stalls:
             self._give_up(result)
             result = self._record_coverage(self._run(random_test))
         self._set_result(result)

@@ -1,11 +1,9 @@
 """Thread suspension: one thread of a server is suspended while the others keep running."""
 
-from msgspec.structs import replace
-
 from splitbrain.nemesis import search_tuning
 from splitbrain.reports.metrics.search_cost import SearchCost
 
-from ...definition.test import Test
+from ...setup.setup import Setup
 from .. import sizes
 from ..search_strategy import PlannedRun, SearchState, SearchStrategy
 from .planning import can_stall, with_suspension_plan
@@ -16,14 +14,14 @@ class ThreadSuspension(SearchStrategy):
     label = "thread suspension"
     search_run = SuspensionRun
 
-    def applies(self, test: Test) -> bool:
-        return can_stall(test)
+    def applies(self, setup: Setup) -> bool:
+        return can_stall(setup)
 
-    def plan_run(self, test: Test, state: SearchState) -> PlannedRun:
-        chosen = sizes.for_random_run(test, state.earlier_runs, state.fixed)
+    def plan_run(self, setup: Setup, state: SearchState) -> PlannedRun:
+        chosen = sizes.for_random_run(setup, state.earlier_runs, state.fixed)
         points = state.ledger.stalls
         # A kill after a suspension (*stall*) can expose damage only if servers write files (`has_sites`). It erases
         # damage in memory, so one run in WITHOUT_KILLS kills only after checkpoints.
         ends_with_kills = state.ledger.has_sites and state.earlier_runs % search_tuning.WITHOUT_KILLS > 0
-        test = with_suspension_plan(replace(test, **chosen), points, ends_with_kills=ends_with_kills)
+        test = with_suspension_plan(setup.with_changes(**chosen), points, ends_with_kills=ends_with_kills)
         return PlannedRun(test, SearchCost("stall", tuple(chosen.items())), tuple(sorted(points.unlocalized)))

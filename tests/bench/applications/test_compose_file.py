@@ -14,7 +14,8 @@ from splitbrain.bench.applications.service import Volume, service_of
 from splitbrain.bench.campaign.execution.job import Job
 from splitbrain.bench.campaign.execution.search_jobs import SearchJobs
 from splitbrain.bench.definition import catalogue
-from splitbrain.bench.runner.preparation import plan_of, resolve
+from splitbrain.bench.pipeline.preparation import plan_of
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.nemesis.schedule_validation import validate_schedule
 from splitbrain.systems.running.compose import split_extension
 
@@ -184,7 +185,7 @@ def test_a_project_needs_a_driver_that_can_be_run(project: Path) -> None:
 def test_settings_pass_through_every_stage(project: Path, stages: str) -> None:
     dockerfile = f"FROM python AS base\nENV A=1\n{stages}\nCMD serve\n"
     write(project, {"compose.yaml": "services: {app: {build: .}}", "Dockerfile": dockerfile, **DRIVER})
-    system, _ = resolve(Test("compose.yaml", mode="simulated"))
+    system = setup_of(Test("compose.yaml", mode="simulated")).system
     assert system.database.services["app"].container.environment.get("A") == "1"
 
 
@@ -329,7 +330,7 @@ def test_one_file_serves_the_simulator_and_a_running_cluster(project: Path) -> N
 def test_most_default_schedules_have_request_faults(project: Path, checks: str, ends: set[bool]) -> None:
     write(project, {"compose.yaml": "services: {app: {build: ., command: x}}", f"tests/{checks}": ":", **DRIVER})
     with catalogue.caching_compose_files():
-        plans = [plan_of(Test("compose.yaml", mode="simulated", seed=seed)) for seed in range(20)]
+        plans = [plan_of(setup_of(Test("compose.yaml", mode="simulated", seed=seed))) for seed in range(20)]
     for plan in plans:
         validate_schedule(plan.faults, None, "plan")
     assert sum(any(each.family == "requests.delay" for each in plan.faults) for plan in plans) == 16

@@ -18,6 +18,7 @@ from splitbrain.bench.pipeline.run import store
 from splitbrain.bench.regression.variations import variations
 from splitbrain.bench.search.coverage_table import CoverageTable
 from splitbrain.bench.search.crash_points.planning import first_aim, short_run_of, with_crash_point_plan
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.bench.storage.run_directory import read_cost, read_record
 
 pytestmark = [needs_tracer, pytest.mark.usefixtures("in_tmp_path")]
@@ -42,12 +43,12 @@ def started(monkeypatch):
 
 @pytest.mark.parametrize(("faults", "move"), [("swarm", "restart"), ("partition", "depose"), ("none", None)])
 def test_the_short_run_has_only_a_fault_that_the_user_allows(faults, move):
-    short = short_run_of(compacting(faults=faults, servers=3))
+    short = short_run_of(setup_of(compacting(faults=faults, servers=3)))
     assert (short and short.plan.aim.moves) == (move and ("fill", move))
 
 
 def test_a_short_run_has_variations_that_are_whole_crash_point_runs():
-    short = short_run_of(compacting())
+    short = short_run_of(setup_of(compacting()))
     assert [each.plan.aim.most > 0 for each in variations(short, short.plan)] == [False, True] * 3
 
 
@@ -76,7 +77,7 @@ def test_a_passing_short_run_cannot_stand_in_for_its_job():
         if notes:
             raise KeyboardInterrupt
 
-    job = Job(test=compacting(), short_test=short_run_of(compacting()))
+    job = Job(test=compacting(), short_test=short_run_of(setup_of(compacting())))
     with pytest.raises(KeyboardInterrupt):
         run_job(job, interrupt, early=rows.append, on_note=notes.append)
     assert re.fullmatch(r"short first run of compacting_store: VALID, \d+ operations .*", *notes)
@@ -146,7 +147,7 @@ def test_a_failure_is_reported_with_its_logs_before_any_rerun(cli, monkeypatch):
 
 @pytest.mark.slow
 def test_a_failure_that_is_stored_without_a_rerun_has_the_same_logs():
-    test = short_run_of(Test("sealed_stores:crashes", seed=1))
+    test = short_run_of(setup_of(Test("sealed_stores:crashes", seed=1)))
     direct, stored = run(test, "direct", diagnose=False), store(run(test), Path("stored"))
     assert stored.found_by
     logs = [(result.directory / "nodes/n1.log").read_text() for result in (direct, stored)]
@@ -158,7 +159,7 @@ def test_a_failure_that_is_stored_without_a_rerun_has_the_same_logs():
 @pytest.mark.long
 def test_an_unconfirmed_failure_is_reported_and_saved_too(tmp_path):
     test = compacting("expires")
-    test = with_crash_point_plan(test, first_aim(test), CoverageTable())
+    test = with_crash_point_plan(test, first_aim(setup_of(test)), CoverageTable())
     rows = []
     final = run_job(Job(test=test, localizes=True, holding_dir=str(tmp_path / "held")), early=rows.append)
     assert final.unconfirmed_failure == rows[-1].unconfirmed_failure != ""

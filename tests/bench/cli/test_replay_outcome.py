@@ -14,7 +14,7 @@ from splitbrain.bench.cli.recorded_runs import needs_controls
 from splitbrain.bench.cli.replay_outcome import Replay, outcome_lines, stored_failure
 from splitbrain.bench.pipeline.run_writer import results_of
 from splitbrain.bench.regression.stored_test import Assessment
-from splitbrain.bench.runner.preparation import provenance_of
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.bench.storage.file_names import HISTORY
 from splitbrain.bench.storage.run_directory import Results, read_results
 from splitbrain.reports.model.failure import Failure, failure_of
@@ -33,7 +33,7 @@ def results(result):
 
 def replay(recorded, replayed, status="passed", *, is_edited=False):
     save(recorded.history, HISTORY)
-    before = replace(provenance_of(TEST), files={"store.py": "old"})
+    before = replace(setup_of(TEST).provenance(), files={"store.py": "old"})
     now = replace(before, files={"store.py": "new"}) if is_edited else before
     return Replay(Path(), results(recorded), replayed, before, now, (), Assessment(status, replayed))
 

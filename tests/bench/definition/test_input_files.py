@@ -18,8 +18,8 @@ from splitbrain.bench.cli.recorded_runs import in_bundle
 from splitbrain.bench.definition.input_files import current_hashes, input_hashes
 from splitbrain.bench.definition.user_files import file_at
 from splitbrain.bench.exit_codes import BAD_INPUT
-from splitbrain.bench.runner.preparation import provenance_of
 from splitbrain.bench.runtimes.bundle import bundle_of
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.bench.storage.run_directory import RunDirectory, StoredTest
 from splitbrain.bench.storage.stored_bundles import find_bundle, store_bundle
 
@@ -175,7 +175,7 @@ def test_a_project_in_the_home_folder_excludes_its_toolchains(project, monkeypat
 
 def stored_run(project):
     test = Test("raft", seed=1, include="named")
-    provenance = replace(provenance_of(test), inputs=current_hashes({"read": ""}))
+    provenance = replace(setup_of(test).provenance(), inputs=current_hashes({"read": ""}))
     run = RunDirectory(project / "runs/night/run", StoredTest(test=test, provenance=provenance), Plan((), Outline(0)))
     run.journal.close()
     bundle = bundle_of([test], [file_at("read")])

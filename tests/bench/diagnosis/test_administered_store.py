@@ -5,7 +5,7 @@ from traced import needs_tracer
 
 from splitbrain import Fault, Test, run
 from splitbrain.bench.checking.runs.declarations import excluding_advice
-from splitbrain.bench.runner.preparation import resolve
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.nemesis.fault import Effect
 from splitbrain.reports.html.viewer.redaction import redacted
 from splitbrain.reports.model.checked_run import CheckedRun
@@ -41,4 +41,4 @@ def test_the_table_has_each_fault_with_its_response_or_link_and_no_advice_agains
 def test_only_a_fault_that_the_user_did_not_declare_is_questioned(system, is_advised, family):
     test = Test(f"maintained_stores:{system}", mode="simulated")
     effect = Effect(unit=0, family=family, started=1, count=1, targets=("shard1",))
-    assert bool(excluding_advice(test, resolve(test)[0], [effect])) == is_advised
+    assert bool(excluding_advice(setup_of(test), [effect])) == is_advised

@@ -7,7 +7,7 @@ from seed_search import seeds
 from splitbrain import Request, Test, run
 from splitbrain.bench.diagnosis.rerun import replay_with_steps
 from splitbrain.bench.diagnosis.servers import servers_of
-from splitbrain.bench.runner.preparation import prepare
+from splitbrain.bench.pipeline.preparation import prepare
 from splitbrain.reports.events.schema import Change, Event, Message, Node, Send, Trace
 from splitbrain.reports.model.checked_run import CheckedRun
 from splitbrain.reports.trace.conclusions import with_executed_twice

@@ -10,6 +10,7 @@ from traced import needs_tracer
 from traces import trace_of, traced_run
 
 from splitbrain import Fault, Request, Test
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.bench.shrinking.passes import simpler_values
 from splitbrain.nemesis.loss import DirectoryChange, Loss
 from splitbrain.reports.events.rows import row_of
@@ -141,7 +142,7 @@ def test_simplified_values_keep_the_file_rows_of_a_real_server(flaw, writes, cal
     requests.append(Request("read", "x"))
     power = Fault(family="power", at="300ms", delay="10ms", lasts="100ms")
     tests = (Test(str(declaration), seed=seed, clients=1, requests=requests, schedule=[power]) for seed in range(12))
-    results = (traced_run(next(simpler_values(test)), tmp_path / str(test.seed)) for test in tests)
+    results = (traced_run(next(simpler_values(setup_of(test), test)), tmp_path / str(test.seed)) for test in tests)
     failed = next(result for result in results if result.found_by)  # A power failure may keep the change.
     trace = trace_of(failed)
     assert any(row_of(event).text.startswith("write new") for event in trace.key_events)

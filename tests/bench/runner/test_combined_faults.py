@@ -4,10 +4,11 @@ from collections import Counter
 from itertools import takewhile
 
 import pytest
+from setups import pinned_tests_of
 
 from splitbrain import Fault, Test, Trigger, UsageError, run
-from splitbrain.bench.runner.preparation import plan_of
-from splitbrain.bench.shrinking.pinned_test import pinned_tests
+from splitbrain.bench.pipeline.preparation import plan_of
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.nemesis.schedule_validation import validate_schedule
 from splitbrain.support.units import MILLISECOND, SECOND
 
@@ -31,7 +32,9 @@ def effects_of(*faults):
 def first_with_outline(**wanted):
     """The first test whose outline has these values. It names its faults, so that no scenarios replace its outages."""
     tests = (Test(SLOW, seed=seed, faults="partition,kill,away") for seed in range(200))
-    return next(test for test in tests if all(getattr(plan_of(test).outline, name) == wanted[name] for name in wanted))
+    return next(
+        test for test in tests if all(getattr(plan_of(setup_of(test)).outline, name) == wanted[name] for name in wanted)
+    )
 
 
 def test_faults_are_triggered_by_outage_events():
@@ -57,7 +60,7 @@ def test_a_run_with_combined_faults_has_the_same_times_as_a_plain_plan():
     later = Fault(family="pause", on="one", at="10ms", lasts="10ms")
     chained = outage(Trigger(moment="return", follows=0, wait="20ms"))
     effects, result = effects_of(outage(), chained, restart("failover", "follower"), later)
-    plain = next(pinned_tests(result)).schedule
+    plain = next(pinned_tests_of(result)).schedule
     assert [(each.at, each.at + each.lasts) for each in plain] == [(each.started, each.stopped) for each in effects]
 
 
@@ -77,7 +80,9 @@ def test_invalid_outage_triggers_are_reported(fault, complaint):
 
 
 def test_each_plan_of_a_slow_system_has_outages_and_many_combine_faults():
-    plans = [plan_of(Test(SLOW, seed=seed, mode="real")).faults for seed in range(40)]  # Scenarios need the simulator.
+    plans = [
+        plan_of(setup_of(Test(SLOW, seed=seed, mode="real"))).faults for seed in range(40)
+    ]  # Scenarios need the simulator.
     for plan in plans:
         validate_schedule(plan, ("s1", "s2", "s3"), "plan")
     assert set(Counter(sum(each.outage for each in plan) for plan in plans)) == {1, 4, 5, 6, 7}
@@ -87,25 +92,27 @@ def test_each_plan_of_a_slow_system_has_outages_and_many_combine_faults():
 
 @pytest.mark.slow
 def test_some_schedules_of_a_slow_system_are_in_slow_motion():
-    slow_motion = next(plan for seed in range(200) if (plan := plan_of(Test(SLOW, seed=seed))).outline.stretch > 2)
+    slow_motion = next(
+        plan for seed in range(200) if (plan := plan_of(setup_of(Test(SLOW, seed=seed)))).outline.stretch > 2
+    )
     assert max(each.begins for each in slow_motion.faults) > 6 * SECOND
 
 
 def test_only_named_families_are_put_into_outages():
-    plans = [plan_of(Test(SLOW, seed=seed, faults="partition,pause")).faults for seed in range(20)]
+    plans = [plan_of(setup_of(Test(SLOW, seed=seed, faults="partition,pause"))).faults for seed in range(20)]
     assert {each.family for plan in plans for each in plan if each.in_outage} == {"partition", "pause"}
 
 
 def test_a_given_time_gets_one_plain_outage():
     for seed in range(10):
-        plan = plan_of(Test(SLOW, seed=seed, time="20s")).faults
+        plan = plan_of(setup_of(Test(SLOW, seed=seed, time="20s"))).faults
         assert (sum(each.outage for each in plan), sum(each.in_outage for each in plan)) == (1, 0)
 
 
 @pytest.mark.slow
 def test_combined_faults_add_no_outages_for_a_database(monkeypatch):
     def plans():
-        return [plan_of(Test("etcd", seed=seed)).faults for seed in range(20)]
+        return [plan_of(setup_of(Test("etcd", seed=seed))).faults for seed in range(20)]
 
     combined_plans = plans()
     monkeypatch.setattr("splitbrain.nemesis.planning.planner.with_combined_faults", lambda faults, *_, **__: faults)
@@ -116,7 +123,7 @@ def test_combined_faults_add_no_outages_for_a_database(monkeypatch):
 
 
 def test_clocks_jump_as_far_as_the_tolerance_allows():
-    plans = [plan_of(Test(SLOW, seed=seed, faults="clock.jump")).faults for seed in range(20)]
+    plans = [plan_of(setup_of(Test(SLOW, seed=seed, faults="clock.jump"))).faults for seed in range(20)]
     steps = {each.delay for plan in plans for each in plan}
     assert min(steps) < SECOND < max(steps) == 600 * SECOND
 
@@ -124,7 +131,7 @@ def test_clocks_jump_as_far_as_the_tolerance_allows():
 def test_clients_write_again_only_after_the_last_absence():
     result = run(first_with_outline(outages=4, writes_until=2))
     record, operations = result.record, result.history.operations
-    _, second, *_ = (each.unit for each in plan_of(result.test).faults if each.outage)
+    _, second, *_ = (each.unit for each in plan_of(setup_of(result.test)).faults if each.outage)
     since = next(each.stopped for each in record.effects if each.unit == second)
     until = max(each.stopped for each in record.effects if each.started > record.healed_at)
     reads = list(takewhile(lambda each: each.f == "read", (each for each in operations if each.invoked > since)))

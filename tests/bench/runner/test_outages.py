@@ -13,11 +13,12 @@ from stored_plans import stored
 from splitbrain import ContractError, Fault, FaultModel, Test, Tolerance, UsageError, run, service
 from splitbrain.bench.cli import replay
 from splitbrain.bench.definition.generators import Update
+from splitbrain.bench.pipeline.preparation import plan_of
 from splitbrain.bench.runner.controllers.outage import OutageController
-from splitbrain.bench.runner.preparation import plan_of
 from splitbrain.bench.runner.replay_command import command
 from splitbrain.bench.runtimes.actions import Inject
 from splitbrain.bench.runtimes.live_cluster.injector import SYMPTOM_TIMEOUT_NS
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.bench.shrinking.shrinker import shrink
 from splitbrain.histories.event import Completion, Invocation
 from splitbrain.nemesis.plan import Outline
@@ -51,7 +52,7 @@ def test_the_default_faults_find_a_slow_takeover_without_roles():
 @pytest.mark.long
 def test_a_system_that_never_takes_over_passes_its_outages():
     tests = [standby_test("correct", seed) for seed in range(20)]
-    tests = [test for test in tests if any(fault.outage for fault in plan_of(test).faults)]
+    tests = [test for test in tests if any(fault.outage for fault in plan_of(setup_of(test)).faults)]
     assert {run(test).record.grade for test in tests} == {"valid"}
 
 

@@ -16,8 +16,9 @@ from splitbrain.bench.campaign.execution.loop import run_jobs
 from splitbrain.bench.campaign.execution.pool import Pool
 from splitbrain.bench.cli.demo import DEMO
 from splitbrain.bench.cli.main import run as command
+from splitbrain.bench.pipeline.preparation import plan_of
 from splitbrain.bench.regression.regression_test import regression_test_source
-from splitbrain.bench.runner.preparation import plan_of
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.bench.storage.run_directory import read_plan, read_record
 from splitbrain.nemesis.planning.scenarios import MAX_DENSE_NS
 from splitbrain.support.units import MILLISECOND
@@ -95,7 +96,7 @@ def test_an_etcd_plan_reproduces_its_run_and_accepts_an_extra_fault(installed, s
 
 
 def test_a_further_fault_comes_on_time_although_outages_make_the_others_wait():
-    plans = ((seed, plan_of(Test("slow_raft:system", seed=seed, operations=30))) for seed in range(100))
+    plans = ((seed, plan_of(setup_of(Test("slow_raft:system", seed=seed, operations=30)))) for seed in range(100))
     seed = next(seed for seed, plan in plans if not plan.outline.scenarios)
     first = run(Test("slow_raft:system", seed=seed, operations=30))
     further, time = with_pause(first)
@@ -132,7 +133,7 @@ def test_a_plan_of_a_later_format_is_refused(tmp_path):
 
 
 def test_an_extra_fault_is_validated():
-    plan = plan_of(Test("raft"))
+    plan = plan_of(setup_of(Test("raft")))
     with pytest.raises(UsageError, match="no node 's9'"):
         run("raft", plan=plan.with_fault(Fault(family="kill", on="s9", at="1s", lasts="1s")))
     with pytest.raises(UsageError, match="remove `outage`"):

@@ -3,9 +3,10 @@
 import pytest
 
 from splitbrain import Test
+from splitbrain.bench.pipeline.preparation import plan_of
 from splitbrain.bench.runner.controllers.outage import OutageController
 from splitbrain.bench.runner.controllers.plan_clock import PlanClock
-from splitbrain.bench.runner.preparation import plan_of
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.nemesis.pacing import FaultPacer
 from splitbrain.support.units import MILLISECOND, SECOND
 
@@ -16,7 +17,9 @@ PHASE = 6 * SECOND
 def fault_phase(warm_up: int, served_from: int, unserved: range) -> list[tuple[int, int, int]]:
     """Return the schedule time, the limit of the faults and the delay at each step, measured from the warm-up's end."""
     test = Test("ping_pong", seed=1, faults="none")
-    clock = PlanClock(OutageController(test, (), plan_of(test).outline, real_time=True), FaultPacer(PHASE, STEP))
+    clock = PlanClock(
+        OutageController(test, (), plan_of(setup_of(test)).outline, real_time=True), FaultPacer(PHASE, STEP)
+    )
     for now in range(0, warm_up, STEP):
         clock.advance(now)
         if now >= served_from:

@@ -6,6 +6,7 @@ from splitbrain import Fault, Test, UsageError, run
 from splitbrain.bench.cli.campaign_file import options_parser
 from splitbrain.bench.runner.replay_command import command
 from splitbrain.bench.search.scheduler import kinds_of
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.support.units import SECOND
 
 KILL = Fault(family="kill", on="s1", at="1s", lasts="1s")
@@ -53,7 +54,7 @@ def test_explicit_operations_are_reproduced_and_disable_walks(operations):
     test = Test("paxos", operations=operations)
     assert eval(repr(test)) == test
     assert from_options(*command(test).replace("--seed 0", "").split()[3:]) == test
-    assert kinds_of(test) == ("drawn",)
+    assert kinds_of(setup_of(test)) == ("drawn",)
 
 
 def test_emitted_tests_keep_the_default_cap():

@@ -6,6 +6,7 @@ from dataclasses import replace
 from itertools import count
 
 import pytest
+from setups import prepared_run
 
 from splitbrain.bench.definition.generators import Repeat, Request
 from splitbrain.bench.definition.test import Test
@@ -32,7 +33,6 @@ from splitbrain.histories.event import Completion, Event, Invocation, NemesisEve
 from splitbrain.histories.history import History
 from splitbrain.histories.journal import MemoryJournal
 from splitbrain.nemesis.fault import Fault, Trigger, Unit
-from splitbrain.nemesis.plan import Outline, Plan
 from splitbrain.support.units import MILLISECOND, SECOND
 from splitbrain.systems.node import ClientNode, Node
 from splitbrain.systems.system import Deployment, FaultModel, System, Tolerance
@@ -126,7 +126,7 @@ def drive(
 ) -> tuple[Runner, list[Event]]:
     journal = MemoryJournal()
     test = test or example()
-    runner = Runner(test, system, workload or constant_workload(), Plan(tuple(plan), Outline(test.time)), journal)
+    runner = Runner(prepared_run(test, plan, system, workload or constant_workload()), journal)
     while not runner.done:
         for action in runner.next(runtime.now):
             runtime.perform(action)
@@ -194,7 +194,7 @@ def test_a_refused_final_read_is_retried_until_the_liveness_bound(final: Request
 
 
 def test_the_time_of_a_crash_counts_from_the_start_of_the_run() -> None:
-    runner = Runner(example(), SYSTEM, constant_workload(), Plan((), Outline(example().time)), MemoryJournal())
+    runner = Runner(prepared_run(example(), (), SYSTEM, constant_workload()), MemoryJournal())
     runner.begin(4 * SECOND)
     runner.handle(Crashed("s0", "s0", details=": KeyError"), 5 * SECOND)
     assert [crash.sentence for crash in runner.summary.crashes] == ["s0 at 1.000 s: KeyError"]
@@ -202,7 +202,7 @@ def test_the_time_of_a_crash_counts_from_the_start_of_the_run() -> None:
 
 def test_invocations_are_in_the_journal_before_they_are_performed() -> None:
     journal = MemoryJournal()
-    runner = Runner(example(), SYSTEM, constant_workload(), Plan((), Outline(example().time)), journal)
+    runner = Runner(prepared_run(example(), (), SYSTEM, constant_workload()), journal)
     runner.next(0)
     actions = runner.next(runner.wake or 0)
     assert [action.op for action in actions if isinstance(action, Invoke)] == journal.events != []
@@ -401,7 +401,7 @@ def test_liveness_is_not_checked_beyond_tolerance() -> None:
 
 
 def test_liveness_is_not_checked_before_it_was_tried() -> None:
-    runner = Runner(example(), SYSTEM, constant_workload(), Plan((), Outline(example().time)), MemoryJournal())
+    runner = Runner(prepared_run(example(), (), SYSTEM, constant_workload()), MemoryJournal())
     runner.next(0)
     liveness = runner.summary.liveness
     assert (liveness.promised, liveness.sentence) == (False, "the run ended before liveness was checked")

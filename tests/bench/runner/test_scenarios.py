@@ -6,16 +6,16 @@ from random import Random
 
 import pytest
 from seed_search import first
+from setups import pinned_tests_of
 from stored_plans import stored
 
 from splitbrain import Fault, Request, Test, Tolerance, Trigger, UsageError, run
 from splitbrain.bench.definition.generators import Context, Each, Update, Wait
+from splitbrain.bench.pipeline.preparation import plan_of, stored_plan
 from splitbrain.bench.pipeline.run import Recording
-from splitbrain.bench.runner.preparation import plan_of
 from splitbrain.bench.runner.recovery.liveness import Probes
 from splitbrain.bench.runner.requests.scenario import Rounds
-from splitbrain.bench.shrinking.pinned_test import pinned_tests
-from splitbrain.bench.storage.run_directory import read_plan
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.histories.event import Completion, Invocation
 from splitbrain.nemesis.planning.outages import Target
 from splitbrain.nemesis.planning.scenarios import scenarios
@@ -30,7 +30,7 @@ BENCHMARKS = Path(__file__).parents[3] / "benchmarks" / "detection"
 
 
 def seeds_with_scenarios(system, count):
-    return [seed for seed in range(10 * count) if plan_of(Test(system, seed=seed)).outline.scenarios][:count]
+    return [seed for seed in range(10 * count) if plan_of(setup_of(Test(system, seed=seed))).outline.scenarios][:count]
 
 
 def next_step(generator, now, outcome=None, free=(0, 1, 2)):
@@ -71,7 +71,7 @@ def test_scenarios_are_valid_and_use_only_tolerated_faults(tolerance, failover):
     ],
 )
 def test_other_tests_get_no_scenarios(options):
-    assert not any(plan_of(Test(seed=seed, **options)).outline.scenarios for seed in range(5))
+    assert not any(plan_of(setup_of(Test(seed=seed, **options))).outline.scenarios for seed in range(5))
 
 
 @pytest.mark.slow
@@ -82,9 +82,9 @@ def test_a_run_without_plan_json_replays_although_it_keeps_only_the_faults_that_
     test = first(tests, lambda result: result.record.faults_begun < len(result.plan.faults) - 1).test
     kept = run(test, tmp_path / "run")
     (kept.directory / "plan.json").unlink()
-    faults = read_plan(kept.directory)
-    assert len(faults) < len(kept.plan.faults)
-    assert run(test, recording=Recording(faults, "")).record.event_log == kept.record.event_log
+    plan = stored_plan(test, kept.directory)
+    assert len(plan.faults) < len(kept.plan.faults)
+    assert run(test, recording=Recording(plan, "")).record.event_log == kept.record.event_log
 
 
 def test_a_key_is_read_before_it_is_overwritten_and_by_others_afterwards():
@@ -153,7 +153,7 @@ def test_no_further_outage_repairs_a_system_that_is_stuck():
     test = stored("scenarios silent-peers-never-asked")
     result = run(test)
     assert result.found_by == ("liveness",)
-    outages = [each.unit for each in plan_of(test).faults if each.outage]
+    outages = [each.unit for each in plan_of(setup_of(test)).faults if each.outage]
     began = {each.unit for each in result.record.effects if each.started is not None}
     assert outages[-1] not in began
     assert len(result.history.operations) < 1000
@@ -177,7 +177,7 @@ def test_a_handwritten_plan_shows_the_planted_bug_that_scenarios_seldom_find(pla
 @pytest.mark.long
 def test_shrinking_keeps_a_restart_that_came_just_after_a_rare_handler():
     test = stored("scenarios snapshot-misses-last-record")
-    fixed = next(pinned_tests(run(test)))
+    fixed = next(pinned_tests_of(run(test)))
     assert run(fixed).found_by == ("linearizable",)
 
 
@@ -186,7 +186,7 @@ def test_shrinking_keeps_a_restart_that_came_just_after_a_rare_handler():
 def test_a_test_with_fixed_requests_gets_new_clients_where_the_run_got_them_at_a_failover():
     test = stored("scenarios restart-forgets-lease")
     result = run(test)
-    fixed = next(pinned_tests(result))
+    fixed = next(pinned_tests_of(result))
     repeat = run(fixed)
     assert any(request.new_client for request in fixed.requests)
     assert repeat.found_by == result.found_by == ("linearizable",)

@@ -5,7 +5,7 @@ from unittest.mock import Mock
 import pytest
 
 from splitbrain import Test
-from splitbrain.bench.runner.preparation import prepare
+from splitbrain.bench.pipeline.preparation import prepare
 from splitbrain.bench.runner.runner import Runner
 from splitbrain.bench.runner.suite_length import suite_length
 from splitbrain.errors import BenchError

@@ -20,11 +20,12 @@ from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.definition.network_names import FAULTS_BY_NETWORK
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.exit_codes import BAD_INPUT
-from splitbrain.bench.runner.preparation import plan_of
+from splitbrain.bench.pipeline.preparation import plan_of
 from splitbrain.bench.runtimes.processes.networks import network
 from splitbrain.bench.runtimes.processes.shims import library
 from splitbrain.bench.runtimes.registry import KINDS, runtime_kind_for
 from splitbrain.bench.runtimes.tracer.self_test import tracer_unavailable_reason
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.bench.storage.run_directory import read_record
 from splitbrain.nemesis.family import CLOCKS, FAMILIES, FILE_ERRORS, STORAGE
 from splitbrain.nemesis.fault import Fault, Trigger
@@ -267,7 +268,7 @@ def test_each_family_that_is_not_refused_has_an_effect(case: Case, start: str) -
 @pytest.mark.parametrize("name", ["loopback", "namespaces"])
 def test_the_swarm_beyond_tolerance_draws_only_what_a_database_can_have(name: str) -> None:
     tests = (Test(system="etcd", seed=seed, mode="real", network=name, beyond_tolerance=True) for seed in range(30))
-    drawn = {fault.family for test in tests for fault in plan_of(test).faults}
+    drawn = {fault.family for test in tests for fault in plan_of(setup_of(test)).faults}
     assert {"kill", "pause"} <= drawn <= (OF_DATABASES | FAULTS_BY_NETWORK[name]) - set(CLOCKS)
 
 

@@ -13,6 +13,7 @@ from walks import drawn
 from splitbrain import CourseLab, Process, Test, Tolerance, UsageError, store
 from splitbrain.bench.search.coverage_table import CoverageTable
 from splitbrain.bench.search.scheduler import Scheduler, kinds_of, rotation_of
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.reports.metrics.crash_points import RunCoverage
 
 pytestmark = needs_tracer
@@ -35,9 +36,9 @@ def declare(monkeypatch):
 
 def strategies(test, runs):
     """Count the strategies of a search whose runs all cost the same."""
-    scheduler, counts = Scheduler(test, kinds_of(test), CoverageTable()), Counter()
+    scheduler, counts = Scheduler(setup_of(test), kinds_of(setup_of(test)), CoverageTable()), Counter()
     for number in range(runs):
-        counts[scheduler.next_test(number, replace(test, seed=number)).effort.kind] += 1
+        counts[scheduler.next_test(number, setup_of(replace(test, seed=number))).effort.kind] += 1
         scheduler.learn(number, 1000, RunCoverage(has_sites=True))
     return counts
 
@@ -53,7 +54,7 @@ def test_a_kit_sets_the_shares(declare):
 
 def test_chosen_faults_keep_the_usual_shares(declare):
     test = declare(CourseLab(suspension_share=0), faults="swarm,stall")
-    assert rotation_of(test).shares == {"aimed": 1, "drawn": 1, "walk": 2, "stall": 1.5}
+    assert rotation_of(setup_of(test)).shares == {"aimed": 1, "drawn": 1, "walk": 2, "stall": 1.5}
 
 
 @pytest.mark.parametrize("share", [-1, "2", float("nan")])

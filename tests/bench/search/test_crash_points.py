@@ -17,10 +17,11 @@ from splitbrain.bench.campaign.execution.plan import CampaignPlan
 from splitbrain.bench.campaign.execution.search_jobs import SearchJobs
 from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.diagnosis import snapshot
-from splitbrain.bench.runner.preparation import prepare
+from splitbrain.bench.pipeline.preparation import prepare
 from splitbrain.bench.search.coverage_table import CoverageTable
 from splitbrain.bench.search.crash_points.planning import first_aim, with_crash_point_plan
 from splitbrain.bench.search.risky_settings import with_aim
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.checkers.data_types.convergence import converged_register
 from splitbrain.reports.trace.storage import read_trace
 from splitbrain.support.units import SECOND
@@ -76,7 +77,7 @@ def test_a_failure_after_any_power_loss_has_no_crash_point(tmp_path):
 
 
 def test_no_restart_makes_the_files_durable_before_a_first_blackout():
-    test = with_crash_point_plan(store("none"), first_aim(store("none")), CoverageTable(runs=1))
+    test = with_crash_point_plan(store("none"), first_aim(setup_of(store("none"))), CoverageTable(runs=1))
     first, second, *_ = run(with_aim(test, most=1)).record.effects
     assert (first.family, first.place) == ("power", None)
     assert second.place is not None
@@ -105,7 +106,9 @@ def test_data_that_expires_in_skipped_time_is_not_a_failure(tmp_path):
 @pytest.mark.parametrize(("system", "grade"), [(STORE, "unknown"), ("compacting_store:expiring", "valid")])
 def test_a_deadline_after_a_crash_point_kill_is_not_a_failure(flaw, system, grade):
     test = replace(store(flaw, time="12s"), system=system)
-    test = with_aim(with_crash_point_plan(test, first_aim(test), CoverageTable()), moves=("restart", "idle", "restart"))
+    test = with_aim(
+        with_crash_point_plan(test, first_aim(setup_of(test)), CoverageTable()), moves=("restart", "idle", "restart")
+    )
     row = run_job(Job(test=test, localizes=True))
     assert (row.grade, row.sites.avoided) == (grade, ("idle",))
     assert row.sites.tried
@@ -117,7 +120,7 @@ def test_a_deadline_after_a_crash_point_kill_is_not_a_failure(flaw, system, grad
 )
 def test_a_deliberate_exit_at_a_time_skip_is_inconclusive_even_if_it_needs_a_crash_point(flaw, grade, avoided):
     test = store(flaw, time="6s")
-    test = with_crash_point_plan(test, first_aim(test), CoverageTable())
+    test = with_crash_point_plan(test, first_aim(setup_of(test)), CoverageTable())
     test = with_aim(test, moves=("burst", "idle"), only=("write1 new > rename new to snapshot",))
     row = run_job(Job(test=test, localizes=True))
     assert (row.grade, row.sites.avoided) == (grade, avoided)
@@ -182,7 +185,7 @@ def test_a_kill_comes_on_time_after_a_trigger_of_the_disk():
 
 def test_a_crash_point_run_keeps_to_the_given_time():
     test = store("none", time="2s")
-    result = run(with_crash_point_plan(test, first_aim(test), CoverageTable()))
+    result = run(with_crash_point_plan(test, first_aim(setup_of(test)), CoverageTable()))
     assert max(effect.started for effect in result.record.effects) < 3e9
 
 
@@ -190,7 +193,7 @@ def test_a_stopped_replay_of_a_crash_point_run_has_the_recorded_responses(tmp_pa
     """An aimed run asks to be woken at time 0, which once meant "never"."""
     monkeypatch.setattr(snapshot, "_write_cores", lambda *_: ())
     test = store("none", time="3s")
-    whole = run(with_crash_point_plan(test, first_aim(test), CoverageTable()))
+    whole = run(with_crash_point_plan(test, first_aim(setup_of(test)), CoverageTable()))
     stopped = snapshot.take_snapshot(prepare(whole.test, whole.plan), 2 * SECOND, tmp_path, lambda _: None, pcap=False)
     early = [each for each in whole.history.operations if each.outcome == "ok" and each.completed < 1.9 * SECOND]
     assert len(early) > 10
@@ -204,7 +207,7 @@ def test_an_interrupted_crash_point_run_is_kept(tmp_path):
 
     test = store("none")
     job = Job(
-        test=with_crash_point_plan(test, first_aim(test), CoverageTable()),
+        test=with_crash_point_plan(test, first_aim(setup_of(test)), CoverageTable()),
         directory=str(tmp_path / "run"),
         localizes=True,
     )
@@ -241,7 +244,7 @@ def test_a_campaign_stores_and_names_the_crash_point(tmp_path, monkeypatch, caps
 
 def job_with_large_values(test):
     """An aimed job of the test for which the search has chosen large values."""
-    enlarged = with_crash_point_plan(test, first_aim(test), CoverageTable(runs=2), enlarges_values=True)
+    enlarged = with_crash_point_plan(test, first_aim(setup_of(test)), CoverageTable(runs=2), enlarges_values=True)
     return Job(test=enlarged, localizes=True)
 
 
@@ -253,7 +256,9 @@ def test_a_server_that_truncates_large_values_is_inconclusive_and_gets_small_one
     table = CoverageTable(runs=2)
     table.add(row.sites)
     test = store("none")
-    assert not with_crash_point_plan(test, first_aim(test), table, enlarges_values=True).plan.aim.enlarges_values
+    assert not with_crash_point_plan(
+        test, first_aim(setup_of(test)), table, enlarges_values=True
+    ).plan.aim.enlarges_values
 
 
 @pytest.mark.long
@@ -276,7 +281,7 @@ def test_large_values_reach_a_server_whose_adapter_knows_nothing_of_them(tmp_pat
 def test_a_stopped_replay_of_a_rerun_needs_no_streaming_checker(tmp_path, monkeypatch):
     monkeypatch.setattr(snapshot, "_write_cores", lambda *_: ())
     test = store("none", time="3s", stop_on_violation=True)
-    rerun = prepare(with_crash_point_plan(test, first_aim(test), CoverageTable()))
+    rerun = prepare(with_crash_point_plan(test, first_aim(setup_of(test)), CoverageTable()))
     rerun = dataclasses.replace(rerun, workload=dataclasses.replace(rerun.workload, checkers=(converged_register,)))
     stopped = snapshot.take_snapshot(rerun, SECOND, tmp_path, lambda _: None, pcap=False)
     assert any(operation.outcome == "ok" for operation in stopped.history)

@@ -6,6 +6,7 @@ from splitbrain import Test, UsageError
 from splitbrain.bench.runtimes.arch.decoder import decoder
 from splitbrain.bench.search.disabled_strategies import disabled_strategy_notes
 from splitbrain.bench.search.scheduler import kinds_of
+from splitbrain.bench.setup.setup import setup_of
 
 STORE = "routing_stores:system"
 ALL = "walks, crash-point injection and thread suspension"
@@ -34,7 +35,7 @@ def test_without_a_decoder_the_search_omits_thread_suspension(monkeypatch):
         raise UsageError(f"{feature} need a decoder")
 
     monkeypatch.setattr(decoder, "require_installed", refuse)
-    assert "stall" not in kinds_of(Test(STORE))
+    assert "stall" not in kinds_of(setup_of(Test(STORE)))
     assert disabled_strategy_notes(Test(STORE)) == ["thread suspensions need a decoder"]
 
 

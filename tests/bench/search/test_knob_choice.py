@@ -10,6 +10,7 @@ from splitbrain.bench.campaign.execution.store import read_metadata, read_reruns
 from splitbrain.bench.campaign.grouping.tally import Tally
 from splitbrain.bench.exit_codes import INVALID
 from splitbrain.bench.search.knob_choice import draw_knobs, nearest_values, open_knobs
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.bench.shrinking.shrinker import shrink
 from splitbrain.systems.knobs import knob_values
 
@@ -35,7 +36,7 @@ def test_both_ends_are_drawn() -> None:
 
 
 def test_options_fix_knobs() -> None:
-    assert [*open_knobs(Test("raft", options={"compact_after": 6}))] == ["batch_size"]
+    assert [*open_knobs(setup_of(Test("raft", options={"compact_after": 6})))] == ["batch_size"]
 
 
 def test_a_default_outside_the_range_is_kept_but_never_drawn() -> None:

@@ -15,8 +15,9 @@ from splitbrain.bench.campaign.execution.search_jobs import SearchJobs
 from splitbrain.bench.campaign.grouping.failure_groups import failure_groups_of
 from splitbrain.bench.campaign.grouping.tally import Tally
 from splitbrain.bench.campaign.output.terminal import totals
-from splitbrain.bench.runner.preparation import plan_of
+from splitbrain.bench.pipeline.preparation import plan_of
 from splitbrain.bench.search.crash_points.planning import first_aim
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.support.units import SECOND
 
@@ -283,18 +284,18 @@ def test_a_table_that_cannot_be_read_says_what_to_do(tmp_path, text):
     ],
 )
 def test_unsuitable_tests_get_no_crash_point_injection(test):
-    assert first_aim(test) is None
+    assert first_aim(setup_of(test)) is None
 
 
 def test_crash_point_injection_uses_only_the_requested_faults():
-    aim = first_aim(Test(STORE, mode="simulated", faults="kill"))
+    aim = first_aim(setup_of(Test(STORE, mode="simulated", faults="kill")))
     assert (aim.at_changes, aim.at_syncs, aim.moves) == ("kill", None, ("burst", "restart", "lag"))
 
 
 @pytest.mark.slow
 def test_the_swarm_can_be_joined_by_power():
     def families(faults):
-        plans = (plan_of(Test(STORE, mode="simulated", faults=faults, seed=seed)) for seed in range(40))
+        plans = (plan_of(setup_of(Test(STORE, mode="simulated", faults=faults, seed=seed))) for seed in range(40))
         return {fault.family for plan in plans for fault in plan.faults}
 
     assert families("swarm,power") == families("swarm") | {"power"} != families("swarm")

@@ -7,8 +7,9 @@ from msgspec.structs import replace
 
 from splitbrain import Outline, Plan, Test, run
 from splitbrain.bench.investigation import Investigation
-from splitbrain.bench.runner.preparation import plan_of
+from splitbrain.bench.pipeline.preparation import plan_of
 from splitbrain.bench.search.suspension.localization import _is_in_window, localize_race
+from splitbrain.bench.setup.setup import setup_of
 
 POINT = "stall: in swap, after pthread_mutex_unlock"
 
@@ -20,7 +21,7 @@ def test_the_control_without_stalls_decides(needs_stall, monkeypatch):
     monkeypatch.setattr(made_up_runs, "SITES", (POINT,))
     monkeypatch.setattr(made_up_runs, "_hits", lambda test: [POINT] if test.plan.stalls else [])
     monkeypatch.setattr(made_up_runs, "_fault", lambda unit, hit: replace(kill(unit, hit), family="stall"))
-    stalls = plan_of(Test(STORE, mode="simulated", faults="stall", seed=1)).stalls
+    stalls = plan_of(setup_of(Test(STORE, mode="simulated", faults="stall", seed=1))).stalls
     investigation, simpler = Investigation(), []
     investigation.subject = run(STORE, mode="simulated", seed=1, plan=Plan((), Outline("10s"), stalls=stalls))
     localize_race(investigation, simpler.append)

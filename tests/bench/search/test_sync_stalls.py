@@ -15,6 +15,7 @@ from splitbrain.bench.regression.variations import shrunk_variations
 from splitbrain.bench.search.coverage_table import CoverageTable
 from splitbrain.bench.search.crash_points.planning import first_aim, with_crash_point_plan
 from splitbrain.bench.search.risky_settings import with_aim
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.nemesis.search_tuning import SYNC_STALL_RANGE_NS
 from splitbrain.reports.trace.storage import read_trace
 
@@ -29,7 +30,7 @@ def store(design, system="system", **fields):
 def crash_point_test(design, tries=1, **fields):
     """Return a test that cuts the power at syncs of the log."""
     test = store(design, **fields)
-    test = with_crash_point_plan(test, first_aim(test), CoverageTable())
+    test = with_crash_point_plan(test, first_aim(setup_of(test)), CoverageTable())
     return with_aim(test, moves=("wait",), only=("sync log",), most=tries)
 
 

@@ -16,6 +16,7 @@ from splitbrain.bench.search.coverage_table import CoverageTable
 from splitbrain.bench.search.crash_points.planning import first_aim, with_crash_point_plan
 from splitbrain.bench.search.risky_settings import with_aim
 from splitbrain.bench.search.suspension.planning import with_suspension_plan
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.nemesis.search_tuning import FILL_OPERATIONS
 
 pytestmark = [needs_tracer, pytest.mark.slow]
@@ -23,9 +24,9 @@ pytestmark = [needs_tracer, pytest.mark.slow]
 SERVER = Path(migrating_store.__file__).with_name("migrating_server.py")
 SITE = "create new.log > write1 new.log"
 PLANNERS = {
-    "aimed": lambda test: with_crash_point_plan(test, first_aim(test), CoverageTable()),
+    "aimed": lambda test: with_crash_point_plan(test, first_aim(setup_of(test)), CoverageTable()),
     "walk": lambda test: drawn(test, 0, 6),
-    "stall": lambda test: with_suspension_plan(test, CoverageTable(), ends_with_kills=False),
+    "stall": lambda test: with_suspension_plan(setup_of(test), CoverageTable(), ends_with_kills=False),
 }
 
 
@@ -45,7 +46,7 @@ def upgraded(tmp_path):
 @pytest.mark.sample
 def test_one_run_finds_an_interrupted_migration_whose_points_were_tried_elsewhere(upgraded):
     test, table = upgraded("lossy"), CoverageTable(Counter({SITE: 50, "a": 1, "b": 1}))
-    row = run_job(Job(test=with_crash_point_plan(test, first_aim(test), table), localizes=True))
+    row = run_job(Job(test=with_crash_point_plan(test, first_aim(setup_of(test)), table), localizes=True))
     assert (row.grade, row.sites.blamed) == ("invalid", (SITE,))
     assert f"{SITE} (upgrade)" in row.sites.tried
 

@@ -21,6 +21,7 @@ from splitbrain.bench.regression.regression_test import regression_test_source
 from splitbrain.bench.search.coverage_table import CoverageTable
 from splitbrain.bench.search.scheduler import Scheduler, kinds_of
 from splitbrain.bench.search.untested import never_tested
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.bench.shrinking.shrinker import shrink
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.search_cost import SearchCost
@@ -40,9 +41,9 @@ def search_run(test, sizes=(), **fields):
 
 
 def planned_runs(test, runs, fixed=(), **coverage):
-    scheduler = Scheduler(test, kinds_of(test), CoverageTable(), fixed)
+    scheduler = Scheduler(setup_of(test), kinds_of(setup_of(test)), CoverageTable(), fixed)
     for number in range(runs):
-        planned = scheduler.next_test(number, replace(test, seed=number))
+        planned = scheduler.next_test(number, setup_of(replace(test, seed=number)))
         scheduler.learn(number, 3000 if planned.effort.kind == "walk" else 500, RunCoverage(**coverage))
         yield planned
 
@@ -71,11 +72,11 @@ def test_a_search_of_nodes_varies_the_sizes_of_its_strategies():
 
 @pytest.mark.parametrize("options", [{"faults": "none"}, {"rate": 5}, {"operations": 7}, {"time": "3s"}])
 def test_options_that_fix_the_faults_or_the_requests_of_nodes_disable_walks(options):
-    assert kinds_of(Test("paxos", **options)) == ("drawn",)
+    assert kinds_of(setup_of(Test("paxos", **options))) == ("drawn",)
 
 
 def test_a_workload_of_nodes_without_plain_reads_and_writes_gets_no_walks():
-    assert "walk" not in kinds_of(Test("lock_service"))
+    assert "walk" not in kinds_of(setup_of(Test("lock_service")))
 
 
 def test_servers_that_start_slowly_get_longer_walks():
@@ -114,7 +115,7 @@ def test_clock_jumps_end_once_one_has_left_a_failure_unconfirmed():
     ],
 )
 def test_what_is_never_tested_comes_with_its_declaration(system, expected):
-    assert never_tested(Test(system, mode="simulated")) == expected
+    assert never_tested(setup_of(Test(system, mode="simulated"))) == expected
 
 
 # Python nodes

@@ -7,14 +7,16 @@ from pathlib import Path
 
 import msgspec
 import pytest
+import setups
+from setups import hints_for, pinned_tests_of
 from stored_plans import stored
 
 from splitbrain import Fault, History, RunResult, Test, check, run
 from splitbrain.bench.investigation import Investigation
 from splitbrain.bench.runtimes.processes.throttling import process_tree
-from splitbrain.bench.runtimes.registry import runtime_kind_for
-from splitbrain.bench.shrinking import attempts, guided_passes, pass_order, shrinker, workers
-from splitbrain.bench.shrinking.failure_hints import hints_of, is_classified_immediately
+from splitbrain.bench.setup.setup import setup_of
+from splitbrain.bench.shrinking import attempts, pass_order, shrinker, workers
+from splitbrain.bench.shrinking.failure_hints import is_classified_immediately
 from splitbrain.bench.shrinking.guided_passes import (
     clients_of_same_servers,
     faults_near_failure,
@@ -22,7 +24,6 @@ from splitbrain.bench.shrinking.guided_passes import (
     requests_near_evidence,
 )
 from splitbrain.bench.shrinking.keep_interval import early_excerpt, late_excerpt
-from splitbrain.bench.shrinking.pinned_test import pinned_tests
 from splitbrain.bench.shrinking.shrinker import renumbered, shrink
 from splitbrain.bench.time_budget import TimeBudget
 from splitbrain.reports.model.failure import cause
@@ -41,8 +42,12 @@ class UsedAfter(TimeBudget):
 
 @pytest.fixture(autouse=True)
 def expensive_runtime(monkeypatch: pytest.MonkeyPatch) -> None:
-    for module in (shrinker, guided_passes):
-        monkeypatch.setattr(module, "runtime_kind_for", lambda test: replace(runtime_kind_for(test), is_expensive=True))
+    def expensive_setup(test):
+        setup = setup_of(test)
+        return replace(setup, kind=replace(setup.kind, is_expensive=True))
+
+    for module in (shrinker, setups):
+        monkeypatch.setattr(module, "setup_of", expensive_setup)
 
 
 @pytest.fixture(scope="module")
@@ -120,7 +125,7 @@ def test_an_error_in_a_shrink_attempt_is_raised_in_the_search(monkeypatch: pytes
 
 
 def test_an_excerpt_ends_with_the_counterexample(stale_read_run: RunResult) -> None:
-    clues, whole = hints_of(stale_read_run), next(pinned_tests(stale_read_run))
+    clues, whole = hints_for(stale_read_run), next(pinned_tests_of(stale_read_run))
     evidence = stale_read_run.verdicts[0].evidence[0].operations
     *_, from_start = cuts = [*late_excerpt(clues, whole), *early_excerpt(clues, whole)]
     assert len(from_start.requests) < len(whole.requests)
@@ -137,7 +142,7 @@ def test_a_failure_that_needs_luck_gets_many_seeds_for_its_excerpt(
     def is_lucky(_: Investigation, result: RunResult) -> bool:
         return result.test.seed == 3 * pass_order.FEW_SEEDS
 
-    whole, told = next(pinned_tests(stale_read_run)), list[RunResult]()
+    whole, told = next(pinned_tests_of(stale_read_run)), list[RunResult]()
     excerpt = msgspec.structs.replace(whole, requests=whole.requests[:10])
     monkeypatch.setattr(pass_order, "late_excerpt", lambda clues, test: [excerpt])
     monkeypatch.setattr(Investigation, "is_reproduction", is_lucky)
@@ -146,16 +151,16 @@ def test_a_failure_that_needs_luck_gets_many_seeds_for_its_excerpt(
 
 
 def test_fewer_clients_ask_the_same_servers(stale_read_run: RunResult) -> None:
-    request = next(pinned_tests(stale_read_run)).requests[0]
+    request = next(pinned_tests_of(stale_read_run)).requests[0]
     requests = [replace(request, thread=thread) for thread in (4, 9, 13, 4)]
     test = Test("raft", seed=0, servers=3, clients=15, requests=requests)
-    (fewer,) = clients_of_same_servers(hints_of(replace(stale_read_run, test=test)))
+    (fewer,) = clients_of_same_servers(hints_for(replace(stale_read_run, test=test)))
     assert ([each.thread for each in fewer.requests], fewer.clients) == ([1, 0, 4, 1], 5)
 
 
 def test_candidates_start_from_the_counterexample_and_grow(stale_read_run: RunResult) -> None:
-    repeat = run(next(pinned_tests(stale_read_run)))
-    guesses = [set(each.requests) for each in requests_near_evidence(hints_of(repeat))]
+    repeat = run(next(pinned_tests_of(stale_read_run)))
+    guesses = [set(each.requests) for each in requests_near_evidence(hints_for(repeat))]
     evidence = {(each.f, each.key, each.input) for each in repeat.verdicts[0].evidence[0].operations}
     assert evidence <= {(each.f, each.key, each.input) for each in guesses[0]}
     assert len(guesses[0]) < len(repeat.test.requests) / 4
@@ -164,20 +169,20 @@ def test_candidates_start_from_the_counterexample_and_grow(stale_read_run: RunRe
 
 def test_a_request_that_waited_for_its_client_keeps_the_time_at_which_it_was_made(stale_read_run: RunResult) -> None:
     """All requests are planned for the start, so each waits for the one before. Alone, it would come at once."""
-    whole = next(pinned_tests(stale_read_run))
+    whole = next(pinned_tests_of(stale_read_run))
     waited = run(msgspec.structs.replace(whole, requests=[replace(each, at=0) for each in whole.requests]))
-    first = next(fewer_requests(hints_of(waited)))
+    first = next(fewer_requests(hints_for(waited)))
     made = [each.invoked - waited.record.started_at for each in waited.history.operations]
     assert len({*made}) > len(made) / 2
     assert sum(each.at in made and each.at > 0 for each in first.requests) > len(made) / 4
 
 
 def test_a_fault_after_the_failure_is_left_out_at_once(stale_read_run: RunResult) -> None:
-    whole = next(pinned_tests(stale_read_run))
+    whole = next(pinned_tests_of(stale_read_run))
     late = Fault(unit=999, family="pause", on="s1", at=whole.time + SECOND, lasts=SECOND)
     repeat = run(msgspec.structs.replace(whole, schedule=(*whole.schedule, late), time=whole.time + 3 * SECOND))
     assert 999 in {each.unit for each in repeat.record.effects if each.started}
-    assert late not in next(faults_near_failure(hints_of(repeat))).schedule
+    assert late not in next(faults_near_failure(hints_for(repeat))).schedule
 
 
 @pytest.mark.slow
@@ -203,7 +208,7 @@ def test_the_clues_of_a_stale_read_need_no_later_read(
     ]
     history = History.from_records(events)
     verdict = check(history, model="register")
-    clues = hints_of(replace(stale_read_run, history=history, verdicts=(verdict,)))
+    clues = hints_for(replace(stale_read_run, history=history, verdicts=(verdict,)))
     assert verdict.evidence[0].anomaly == anomaly
     assert {each.index for each in clues.evidence} == {0, 1, 2}
     assert clues.end == history.operations[2].completed

@@ -8,7 +8,7 @@ import pytest
 
 from splitbrain import Fault, Request, Test
 from splitbrain.bench.checking.runs.declarations import excluding_advice
-from splitbrain.bench.runner.preparation import resolve
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.bench.shrinking.kind_passes import fewer_fault_kinds
 from splitbrain.nemesis.fault import Effect
 from splitbrain.nemesis.fault_kinds import provides
@@ -67,6 +67,6 @@ def test_a_stronger_fault_provides_a_weaker_one(present, required, expected):
 def test_the_declaration_that_excludes_a_required_fault_is_complete(system, families, advice):
     test = Test(system, mode="simulated")
     effects = [Effect(unit=0, family=family, started=1, count=1, targets=("n1",)) for family in families]
-    text = excluding_advice(test, resolve(test)[0], effects)
+    text = excluding_advice(setup_of(test), effects)
     assert advice in text
     assert text.endswith("power=0)`") if advice else not text

@@ -1,10 +1,10 @@
 """Faults that only trigger or delay other faults do not survive shrinking."""
 
 import pytest
+from setups import hints_for
 from stored_plans import stored
 
 from splitbrain import Request, run
-from splitbrain.bench.shrinking.failure_hints import hints_of
 from splitbrain.bench.shrinking.many_faults import unchained_faults, with_one_fault_less
 from splitbrain.bench.shrinking.shrinker import shrink
 from splitbrain.nemesis.fault import Fault, Trigger
@@ -13,7 +13,7 @@ from splitbrain.reports.model.failure import has_same_failure
 
 def hints_with(schedule):
     requests = [Request("get", "x", thread=0, at="1500ms")]
-    return hints_of(run("sharded", seed=0, schedule=schedule, requests=requests, time="2s"))
+    return hints_for(run("sharded", seed=0, schedule=schedule, requests=requests, time="2s"))
 
 
 @pytest.mark.parametrize("moment", ["before_send", "after_send", "deliver"])
@@ -26,7 +26,7 @@ def test_unchained_faults_hit_the_same_servers_at_the_same_times(moment):
     ])  # fmt: skip
     test = next(unchained_faults(chained))
     assert [fault.refers_to for fault in test.schedule] == [set()] * 3
-    unchained = hints_of(run(test))
+    unchained = hints_for(run(test))
     assert unchained.spans == chained.spans
     assert unchained.run.timing.aimed_at == chained.run.timing.aimed_at
 

@@ -4,11 +4,13 @@ import re
 import subprocess
 import sys
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 import pytest
 from msgspec.structs import replace
 from seed_search import first, seeds
+from setups import hints_for
 from stored_plans import stored
 
 from splitbrain import Fault, Request, Test, Trigger, check, load, run
@@ -19,7 +21,7 @@ from splitbrain.bench.pipeline.run import Recording, RunResult
 from splitbrain.bench.pipeline.run_settings import Annotations
 from splitbrain.bench.regression.code_format import Bracketed, folded
 from splitbrain.bench.regression.regression_test import regression_test_source
-from splitbrain.bench.shrinking.failure_hints import hints_of
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.bench.shrinking.guided_passes import each_timed_fault
 from splitbrain.bench.shrinking.passes import (
     Reduction,
@@ -104,7 +106,7 @@ def test_only_required_requests_remain() -> None:
 def test_a_triggered_fault_becomes_a_timed_fault() -> None:
     fault = kill(4, at=Trigger(moment="after_send", n=16), on="trigger")
     result = run("raft", seed=1, schedule=[fault], operations=20)
-    (effect,), (plain,) = result.record.effects, each_timed_fault(hints_of(result))
+    (effect,), (plain,) = result.record.effects, each_timed_fault(hints_for(result))
     assert plain.schedule == (replace(fault, at=effect.started, on=effect.targets[0]),)
 
 
@@ -113,7 +115,7 @@ def test_a_partition_without_its_trigger_cuts_the_same_links() -> None:
         family="partition", shape="isolate", at=Trigger(moment="after_send", n=16), on="trigger", lasts="100ms"
     )
     result = run("raft", seed=1, schedule=[fault], operations=20)
-    (plain,) = each_timed_fault(hints_of(result))
+    (plain,) = each_timed_fault(hints_for(result))
     assert run(plain).record.effects[0].detail == result.record.effects[0].detail
 
 
@@ -138,7 +140,8 @@ def test_a_run_shrinks_even_if_the_end_trigger_of_a_fault_never_fired() -> None:
 
 def test_values_become_small_and_stay_in_order() -> None:
     requests = [Request("cas", "x", (None, 40)), Request("cas", "x", (40, 7)), Request("write", "x", -3)]
-    found = apply_reduction(simpler_values, Test(system="raft", seed=1, requests=requests), lambda test: True)
+    test = Test(system="raft", seed=1, requests=requests)
+    found = apply_reduction(partial(simpler_values, setup_of(test)), test, lambda test: True)
     assert [request.input for request in found.requests] == [(None, 2), (2, 1), -3]
 
 

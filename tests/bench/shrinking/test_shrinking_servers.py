@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 from report_data import all_text
+from setups import pinned_tests_of
 from traced import needs_tracer
 
 from splitbrain import Fault, RunResult, run
 from splitbrain.bench.cli.main import run as command
-from splitbrain.bench.shrinking.pinned_test import pinned_tests
 from splitbrain.bench.shrinking.shrinker import shrink
 from splitbrain.reports.model.failure import cause
 from splitbrain.support.units import MILLISECOND, SECOND
@@ -38,7 +38,7 @@ def simulated(variant: str, directory: str | None = None, faults: tuple[Fault, .
 @pytest.mark.long
 def test_the_first_shrink_attempt_repeats_the_run_although_it_has_no_warm_up() -> None:
     recorded = simulated("plain")
-    repeat = run(next(pinned_tests(recorded)))
+    repeat = run(next(pinned_tests_of(recorded)))
     assert len(repeat.history) > 20
     assert repeat.history.operations == recorded.history.operations[: len(repeat.history)]
 
@@ -109,7 +109,7 @@ def test_a_run_stopped_at_its_first_symptom_has_the_same_signature(variant: str)
 
 
 def test_a_kill_does_not_get_longer_by_the_start_of_its_server() -> None:
-    *_, with_measured_lengths = pinned_tests(simulated("plain"))
+    *_, with_measured_lengths = pinned_tests_of(simulated("plain"))
     assert [each.lasts for each in with_measured_lengths.schedule] == pytest.approx(
         [each.lasts for each in FAULTS], 0.01
     )

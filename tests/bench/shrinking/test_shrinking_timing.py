@@ -6,15 +6,17 @@ from itertools import islice
 
 import pytest
 from msgspec.structs import replace
+from setups import hints_for, pinned_tests_of
 from stored_plans import stored
 from walks import walk
 
 from splitbrain import Fault, Request, RunResult, Test, WalkStep, run
 from splitbrain.bench.investigation import Investigation
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.bench.shrinking.attempts import ShrinkAttempts
 from splitbrain.bench.shrinking.checkpoint import Checkpoint
 from splitbrain.bench.shrinking.drop_interval import with_pause
-from splitbrain.bench.shrinking.failure_hints import hints_of, suspected_requests
+from splitbrain.bench.shrinking.failure_hints import suspected_requests
 from splitbrain.bench.shrinking.guided_passes import (
     MAX_CONSECUTIVE_MISSES,
     cores_with_specific_messages,
@@ -23,7 +25,6 @@ from splitbrain.bench.shrinking.guided_passes import (
     rerolled_cores,
 )
 from splitbrain.bench.shrinking.passes import fewer_clients
-from splitbrain.bench.shrinking.pinned_test import pinned_tests
 from splitbrain.bench.shrinking.shrinker import shrink
 from splitbrain.bench.shrinking.specific_messages import with_one_message_class
 from splitbrain.bench.shrinking.step_passes import shrink_walk
@@ -42,7 +43,7 @@ def trials_of(test: Test, fails: Callable[[Test], bool]) -> ShrinkAttempts:
 
     investigation = Scripted()
     investigation.subject = run(test)
-    trials = ShrinkAttempts(investigation, Workers(), Checkpoint())
+    trials = ShrinkAttempts(setup_of(investigation.subject.test), investigation, Workers(), Checkpoint())
     trials.set_budget(10)
     return trials
 
@@ -68,8 +69,8 @@ def test_a_separate_budget_is_available_after_the_main_one_is_spent() -> None:
 
 @pytest.mark.slow
 def test_rerolls_keep_the_counterexample_and_vary_both_padding_and_seed() -> None:
-    whole = next(pinned_tests(run(stored("stale read"))))
-    clues = hints_of(run(whole))
+    whole = next(pinned_tests_of(run(stored("stale read"))))
+    clues = hints_for(run(whole))
     needed = {
         (each.thread, each.f, each.input) for each in map(whole.requests.__getitem__, next(suspected_requests(clues)))
     }
@@ -96,7 +97,7 @@ def test_a_costly_walk_loses_steps_even_if_that_needs_another_seed() -> None:
 
 
 def test_removing_requests_gives_up_when_every_proposal_loses_the_failure() -> None:
-    clues = hints_of(run(next(pinned_tests(run(stored("stale read"))))))
+    clues = hints_for(run(next(pinned_tests_of(run(stored("stale read"))))))
     assert list(fewer_requests_until_stuck(clues)) == list(islice(fewer_requests(clues), MAX_CONSECUTIVE_MISSES))
 
 
@@ -131,7 +132,7 @@ def test_specific_faults_lose_the_same_messages_without_the_other_requests() -> 
         run("quorum_register:system", requests=requests, schedule=[loss], time="12s", seed=seed) for seed in range(50)
     )
     original = next(each for each in results if len(lost_since(requests[-1].at, each)) == 1)
-    clues = changed(hints_of(original), evidence=original.history.operations[-1:])
+    clues = changed(hints_for(original), evidence=original.history.operations[-1:])
     core = next(cores_with_specific_messages(clues))
     assert len(core.requests) == 1
     for seed in range(5):
@@ -156,7 +157,7 @@ def test_rerolls_let_a_fault_hit_different_moments_of_a_request() -> None:
     requests = [Request("write", "x", number, thread=0, at=number * SECOND // 10) for number in range(1, 20)]
     fault = Fault(family="pause", on="s1", at="1550ms", lasts="10ms")
     result = run(Test("raft", requests=requests, schedule=[fault], time="3s"))
-    clues = changed(hints_of(result), evidence=result.history.operations[-1:])
+    clues = changed(hints_for(result), evidence=result.history.operations[-1:])
     leads = {fault.at - each.at for test in rerolled_cores(clues) for each in test.requests}
     assert sum(0 <= lead < SECOND // 25 for lead in leads) > 20
 
@@ -166,6 +167,6 @@ def test_a_random_fault_can_concentrate_on_each_message_class() -> None:
     requests = [Request("write", "x", number, at=number * SECOND) for number in range(1, 9)]
     result = run("quorum_register:system", requests=requests, schedule=[loss], time="9s")
     assert not result.timing.affected_messages
-    reruns = map(run, with_one_message_class(hints_of(result), result.test))
+    reruns = map(run, with_one_message_class(hints_for(result), result.test))
     lost_classes = [{each.type for each in rerun.timing.affected_messages} for rerun in reruns]
     assert sorted(lost_classes, key=sorted) == [{"Get"}, {"Set"}]

@@ -6,6 +6,7 @@ from seed_search import first, seeds
 from splitbrain import Fault, Request, Test, run
 from splitbrain.bench.investigation import Investigation
 from splitbrain.bench.regression.regression_test import regression_test_source
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.bench.shrinking import shrinker
 from splitbrain.bench.shrinking.attempts import ShrinkAttempts
 from splitbrain.bench.shrinking.checkpoint import Checkpoint
@@ -34,7 +35,7 @@ def failover(*requests, family="kill"):
 def attempts_for(test):
     investigation = Investigation()
     investigation.subject = run(test)
-    attempts = ShrinkAttempts(investigation, Workers(), Checkpoint())
+    attempts = ShrinkAttempts(setup_of(investigation.subject.test), investigation, Workers(), Checkpoint())
     attempts.set_budget(10)
     return attempts
 
@@ -78,7 +79,7 @@ def test_a_larger_run_is_not_a_result(monkeypatch):
     def grow(attempts):
         assert attempts.try_in_order([failover(WRITE, READ, OTHER)])
 
-    monkeypatch.setattr(shrinker, "ordered_passes", lambda _: [grow])
+    monkeypatch.setattr(shrinker, "ordered_passes", lambda *_: [grow])
     reported = []
     assert shrink(run(failover(WRITE, READ)), on_result=reported.append).result is None
     assert reported == []

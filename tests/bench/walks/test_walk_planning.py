@@ -4,6 +4,7 @@ import pytest
 from walks import drawn
 
 from splitbrain import Test, run
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.bench.walks.abilities import abilities_of
 from splitbrain.bench.walks.moves import FAULT_MOVES, MOVES
 from splitbrain.bench.walks.planning import possible_pairs
@@ -27,7 +28,7 @@ def verbs_of(test, walks=20):
 )
 def test_the_declaration_and_the_options_decide_the_faults(system, options, faults):
     test = Test(system, mode="simulated", **options)
-    assert {fault for _, fault in possible_pairs(abilities_of(test), has_files=True)} == faults
+    assert {fault for _, fault in possible_pairs(abilities_of(setup_of(test)), has_files=True)} == faults
     assert verbs_of(test).intersection(FAULT_MOVES) == faults
 
 

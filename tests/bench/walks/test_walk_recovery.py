@@ -8,6 +8,7 @@ from walks import walk
 
 from splitbrain import Fault, Outline, Plan, Test, UsageError, WalkStep, run
 from splitbrain.bench.search.walks import Walks
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.support.units import MILLISECOND
 from splitbrain.systems.raft.system import system as raft
 
@@ -72,8 +73,8 @@ def test_a_server_with_disk_errors_is_restarted_during_a_step_of_another_group()
 @needs_tracer
 @pytest.mark.slow
 def test_clock_jumps_alone_are_too_few_faults_for_walks():
-    assert Walks().applies(Test("logging_store:default", faults="clock.jump,kill"))
-    assert not Walks().applies(Test("logging_store:default", faults="clock.jump"))
+    assert Walks().applies(setup_of(Test("logging_store:default", faults="clock.jump,kill")))
+    assert not Walks().applies(setup_of(Test("logging_store:default", faults="clock.jump")))
 
 
 def test_a_walk_rejects_an_outage():

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 from made_up_runs import run_campaigns_in_process
+from setups import setup_with
 
 from splitbrain import (
     Adapter,
@@ -30,7 +31,6 @@ from splitbrain.bench.exit_codes import BAD_INPUT, NOT_A_PASS, VALID
 from splitbrain.bench.regression.stored_test import StoredFailure, run_stored
 from splitbrain.bench.runner import run_record
 from splitbrain.bench.runner.incident_log import IncidentLog
-from splitbrain.bench.runner.prepared_run import deploy
 from splitbrain.bench.testing.quota import quota_failure
 from splitbrain.bench.testing.seeds import collecting
 from splitbrain.reports.model.pass_rule import permits_pass
@@ -197,7 +197,7 @@ def test_a_name_that_matches_nothing_is_refused(of_model, of_deployment, of_syst
     deployment = replace(declared.deploy("", 1, None), **of_deployment)
     system = replace(declared.correct, fault_model=model, deploy=lambda servers, bug: deployment, **of_system)
     with pytest.raises(UsageError, match=message):
-        deploy(system, Test("declared:correct"))
+        setup_with(system)
 
 
 @pytest.mark.parametrize(("servers", "knobs"), [(3, {}), (1, {"spares": Knob(0, 0, 2)})])
@@ -208,7 +208,7 @@ def test_a_group_may_be_empty_in_a_small_cluster(servers, knobs, declared):
 
     model = replace(declared.correct.fault_model, groups={"server": Tolerance(), "backup": Tolerance(kill=1)})
     system = replace(declared.correct, fault_model=model, deploy=with_backups, servers=servers, knobs=knobs)
-    assert deploy(system, Test("declared:correct", servers=1)).groups == {"s0": "server"}
+    assert setup_with(system, servers=1).groups == {"s0": "server"}
 
 
 @pytest.mark.parametrize(
@@ -235,7 +235,7 @@ class WithHelpers(Adapter):
 
 
 def test_a_member_that_the_adapter_uses_is_no_misspelling():
-    assert deploy(external("helpers", "", WithHelpers(), workloads=["register"]), Test("declared:correct")).servers
+    assert setup_with(external("helpers", "", WithHelpers(), workloads=["register"])).groups
 
 
 @pytest.mark.parametrize("name", ["diferences", "cheks", "admins", "fail_on_logs"])
@@ -247,7 +247,7 @@ def test_a_misspelled_member_of_an_adapter_is_refused(name):
         workloads=["register"],
     )
     with pytest.raises(UsageError, match=f"Misspelled.{name} is never used"):
-        deploy(system, Test("declared:correct"))
+        setup_with(system)
 
 
 @pytest.mark.parametrize(

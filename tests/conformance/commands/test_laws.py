@@ -11,6 +11,7 @@ from splitbrain import Fault, Test, run, verify
 from splitbrain.bench.exit_codes import INVALID, NOT_A_PASS, VALID
 from splitbrain.bench.search.coverage_table import CoverageTable
 from splitbrain.bench.search.crash_points.planning import first_aim, with_crash_point_plan
+from splitbrain.bench.setup.setup import setup_of
 
 from .cases import CASES
 
@@ -56,7 +57,9 @@ def test_a_command_that_saw_a_failure_passes_only_with_a_declaration(case, comma
 @pytest.mark.parametrize("case", [case for case in CASES if case.trigger in ("timer", "value")], ids=str)
 def test_verify_agrees_with_the_search(case, declare):
     test = Test(system_of(case, declare), seed=1)
-    test = with_crash_point_plan(test, first_aim(test), CoverageTable(), enlarges_values=case.trigger == "value")
+    test = with_crash_point_plan(
+        test, first_aim(setup_of(test)), CoverageTable(), enlarges_values=case.trigger == "value"
+    )
     try:
         exit_code = verify(test).exit_code
     except AssertionError as failure:

@@ -10,7 +10,8 @@ from msgspec.structs import replace
 from splitbrain import Fault, Test, Unit, UsageError
 from splitbrain.bench.cli.new import TEMPLATES
 from splitbrain.bench.definition.test import as_data
-from splitbrain.bench.runner.preparation import plan_of, prepare
+from splitbrain.bench.pipeline.preparation import plan_of, prepare
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.bench.shrinking.rejections import without_rejections
 from splitbrain.bench.shrinking.resets import FREQUENT_RATE, with_frequent_resets
 from splitbrain.nemesis.effects import describe_targets
@@ -20,7 +21,7 @@ REJECTING = Fault(unit=0, family="partition", shape="isolate", on="one", at="1s"
 
 def generated_faults(**options: Any) -> set[tuple[str, bool]]:
     tests = (Test(seed=seed, **{"system": "etcd", "mode": "simulated", "time": "5s"} | options) for seed in range(40))
-    return {(fault.family, fault.reject) for test in tests for fault in plan_of(test).faults}
+    return {(fault.family, fault.reject) for test in tests for fault in plan_of(setup_of(test)).faults}
 
 
 @pytest.mark.parametrize("options", [{}, {"mode": "real", "network": "proxies"}])
@@ -45,7 +46,7 @@ def test_other_networks_get_neither(options: dict[str, Any]) -> None:
 def test_a_handwritten_schedule_is_kept_and_stored() -> None:
     schedule = (REJECTING, replace(REJECTING, unit=1, reject=False))
     test = Test(system="etcd", mode="simulated", seed=1, schedule=schedule)
-    assert plan_of(test).faults == msgspec.convert(as_data(test), Test).schedule == schedule
+    assert plan_of(setup_of(test)).faults == msgspec.convert(as_data(test), Test).schedule == schedule
     assert "reject" not in as_data(test)["schedule"][1]  # Run IDs of earlier releases are hashes of this data.
 
 

@@ -4,11 +4,12 @@ from dataclasses import replace
 
 import pytest
 from seed_search import failing
+from setups import pinned_tests_of
 
 import splitbrain as sb
 from splitbrain.bench.definition import catalogue
-from splitbrain.bench.runner.preparation import plan_of
-from splitbrain.bench.shrinking.pinned_test import pinned_tests
+from splitbrain.bench.pipeline.preparation import plan_of
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.nemesis.fault import Fault, Trigger
 from splitbrain.reports.model.violation import violation_of
 from splitbrain.systems.primary_backup.view_service import ViewService
@@ -102,7 +103,7 @@ def run(system, seed=1, **options):
 
 def reproducing_tests(result):
     """The tests with fixed requests and faults, from which shrinking begins, that fail as the run did."""
-    return [test for test in pinned_tests(result) if sb.run(test).found_by == result.found_by]
+    return [test for test in pinned_tests_of(result) if sb.run(test).found_by == result.found_by]
 
 
 @pytest.fixture
@@ -179,7 +180,7 @@ def test_a_request_that_is_never_repeated_breaks_the_promise_of_retries():
 
 
 def test_a_promise_that_was_not_made_is_not_tested():
-    drawn = [fault for seed in range(20) for fault in plan_of(sb.Test(system=correct, seed=seed)).faults]
+    drawn = [fault for seed in range(20) for fault in plan_of(setup_of(sb.Test(system=correct, seed=seed))).faults]
     assert not [each for each in drawn if each.until_served or each.family in ("patient-clients", "old-messages")]
     for name in ("away", "patient-clients", "old-messages"):
         with pytest.raises(sb.UsageError, match=name):
@@ -198,7 +199,7 @@ def test_kills_find_the_wrong_order_of_writes_in_a_rare_compaction():
 
 def test_the_default_faults_include_an_availability_check():
     for seed in range(10):
-        assert any(fault.until_served for fault in plan_of(sb.Test(system="raft", seed=seed)).faults)
+        assert any(fault.until_served for fault in plan_of(setup_of(sb.Test(system="raft", seed=seed))).faults)
 
 
 @pytest.mark.slow

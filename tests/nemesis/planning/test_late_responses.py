@@ -10,7 +10,8 @@ from seed_search import first, seeds
 
 from splitbrain import Test, run
 from splitbrain.bench.definition import catalogue
-from splitbrain.bench.runner.preparation import plan_of, prepare
+from splitbrain.bench.pipeline.preparation import plan_of, prepare
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.errors import UsageError
 from splitbrain.nemesis.cluster.state import ClusterState
 from splitbrain.nemesis.fault import Fault
@@ -38,7 +39,7 @@ def test_links_by_role(on: str, links: str) -> None:
 
 def test_the_old_leader_hears_its_successor_last() -> None:
     test = Test(system="raft", seed=3, servers=3, faults="late-answers")
-    validate_schedule(plan_of(test).faults, None, "the pattern")
+    validate_schedule(plan_of(setup_of(test)).faults, None, "the pattern")
     result = run(test)
     _, pause, timeout, answers, last, silence, _, next_pause, *_ = result.record.effects
     times = [answers.started, pause.started, pause.stopped, answers.stopped, last.stopped, silence.stopped]

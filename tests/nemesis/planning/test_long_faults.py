@@ -6,7 +6,8 @@ from typing import Any
 import pytest
 
 from splitbrain import Adapter, Group, Plan, Test, Tolerance, external
-from splitbrain.bench.runner.preparation import plan_of
+from splitbrain.bench.pipeline.preparation import plan_of
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.support.units import SECOND
 
 pytestmark = pytest.mark.slow
@@ -33,7 +34,9 @@ cluster = external("cluster", "replicas of two kinds", Cluster(), workloads=("re
 
 def long_plans(system: str = "shop", **options: Any) -> list[Plan]:
     """No other plan names its servers."""
-    plans = (plan_of(Test(f"{__name__}:{system}", seed=seed, **{"mode": "simulated"} | options)) for seed in SEEDS)
+    plans = (
+        plan_of(setup_of(Test(f"{__name__}:{system}", seed=seed, **{"mode": "simulated"} | options))) for seed in SEEDS
+    )
     return [
         plan
         for plan in plans

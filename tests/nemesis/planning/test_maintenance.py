@@ -3,12 +3,13 @@
 import pytest
 
 from splitbrain import Test
-from splitbrain.bench.runner.preparation import plan_of
+from splitbrain.bench.pipeline.preparation import plan_of
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.nemesis.schedule_validation import validate_schedule
 
 
 def faults_of(seed, **options):
-    return plan_of(Test("maintained_stores:log", seed=seed, **options)).faults
+    return plan_of(setup_of(Test("maintained_stores:log", seed=seed, **options))).faults
 
 
 @pytest.mark.parametrize("seed", range(5))

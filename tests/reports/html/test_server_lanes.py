@@ -10,7 +10,7 @@ from report_data import runs_in
 from samples.handmade import MS, build, record
 
 from splitbrain import Test, run
-from splitbrain.bench.runner.preparation import prepare
+from splitbrain.bench.pipeline.preparation import prepare
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.reports.html.run_page import render
 from splitbrain.reports.html.viewer.data import RunData

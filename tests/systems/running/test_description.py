@@ -9,8 +9,9 @@ import pytest
 from splitbrain import Test, UsageError
 from splitbrain.bench.cli.main import run
 from splitbrain.bench.exit_codes import BAD_INPUT
-from splitbrain.bench.runner.preparation import plan_of
+from splitbrain.bench.pipeline.preparation import plan_of
 from splitbrain.bench.runner.replay_command import command
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.systems.cluster import RunningCluster
 from splitbrain.systems.running.clients import sites_of
 from splitbrain.systems.running.description import cluster_of, system_of
@@ -103,7 +104,7 @@ def test_mistakes_in_a_cluster_file(text: str, message: str) -> None:
 
 
 def families(**options: Any) -> set[str]:
-    return {fault.family for fault in plan_of(Test(system="c.toml", seed=1, **options)).faults}
+    return {fault.family for fault in plan_of(setup_of(Test(system="c.toml", seed=1, **options))).faults}
 
 
 def test_only_faults_with_commands_are_planned() -> None:
@@ -111,7 +112,7 @@ def test_only_faults_with_commands_are_planned() -> None:
     assert families(faults="kill,pause") == families(disposable=True) == {"kill", "pause"}
     assert families() == {"pause"}, "nothing shows that a kill is safe"
     with pytest.raises(UsageError, match="partition needs the commands cut and mend"):
-        plan_of(Test(system="c.toml", seed=1, faults="partition"))
+        plan_of(setup_of(Test(system="c.toml", seed=1, faults="partition")))
 
 
 @pytest.mark.parametrize(
@@ -151,9 +152,9 @@ def test_the_containers_of_a_compose_file_are_found_through_its_recipe(recipe: s
 
 def test_without_an_engine_a_cluster_file_has_no_faults_but_can_be_read() -> None:
     cluster_from_file("c.toml", f'client = "etcd"\nrecipe = "./absent/docker"\n{NODES}')
-    assert plan_of(Test(system="c.toml", seed=1, faults="none")).faults == ()
+    assert plan_of(setup_of(Test(system="c.toml", seed=1, faults="none"))).faults == ()
     with pytest.raises(UsageError, match=r"kill is refused: \./absent/docker cannot be run"):
-        plan_of(Test(system="c.toml", seed=1, faults="kill"))
+        plan_of(setup_of(Test(system="c.toml", seed=1, faults="kill")))
 
 
 def test_a_recipe_without_inspection_kills_only_on_request() -> None:

@@ -3,7 +3,8 @@
 import pytest
 
 from splitbrain import SECOND, Fault, Test, run
-from splitbrain.bench.runner.preparation import plan_of
+from splitbrain.bench.pipeline.preparation import plan_of
+from splitbrain.bench.setup.setup import setup_of
 
 CUT = Fault(family="partition", at="500ms", lasts="1s", on="s1", shape="isolate")
 KILL = Fault(family="kill", at="1s", lasts="5s", on="s1")
@@ -55,8 +56,8 @@ def test_without_retries_every_second_client_waits_longer_and_then_gives_up():
 
 def test_a_service_that_promises_retries_must_respond_to_patient_clients():
     record = run_service([Fault(family="patient-clients", at=0, lasts="9s")], system="promising", time="3s").record
-    assert [each.timeout for each in plan_of(Test("counting_service:promising", faults="patient-clients")).faults] == [
-        0
-    ]
+    assert [
+        each.timeout for each in plan_of(setup_of(Test("counting_service:promising", faults="patient-clients"))).faults
+    ] == [0]
     assert not record.liveness.met
     assert record.liveness.reason.startswith("pending ")

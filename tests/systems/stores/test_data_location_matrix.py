@@ -18,6 +18,7 @@ from splitbrain.bench.runtimes.tracer.self_test import isolation_unavailable_rea
 from splitbrain.bench.search.coverage_table import CoverageTable
 from splitbrain.bench.search.crash_points.planning import first_aim, with_crash_point_plan
 from splitbrain.bench.search.walks import has_tested_little
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.reports.model.failure import cause
 
 pytestmark = [needs_tracer, pytest.mark.slow]
@@ -179,7 +180,7 @@ def test_the_first_run_of_a_power_failure_search_cuts_the_power(
     run_store: Run, folder: str, syncs: bool, grade: str
 ) -> None:
     test = run_store(folder, syncs=syncs, schedule=(), faults="power").test
-    assert run(with_crash_point_plan(test, first_aim(test), CoverageTable()), trials=False).grade == grade
+    assert run(with_crash_point_plan(test, first_aim(setup_of(test)), CoverageTable()), trials=False).grade == grade
 
 
 @pytest.mark.parametrize("folder", ["REAL", "../n1"])

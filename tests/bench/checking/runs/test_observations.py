@@ -12,7 +12,7 @@ from splitbrain.bench.checking.runs.finished_run import AmbiguousResponse, Finis
 from splitbrain.bench.checking.runs.observations import observed_failures
 from splitbrain.bench.checking.runs.run_metrics import RunMetrics
 from splitbrain.bench.checking.stages import Verdicts
-from splitbrain.bench.runner.preparation import prepare
+from splitbrain.bench.pipeline.preparation import prepare
 from splitbrain.bench.runner.run_record import record_of
 from splitbrain.bench.runtimes.runtime import RuntimeRecord
 from splitbrain.histories.event import Completion, Invocation
@@ -74,9 +74,7 @@ def record(system=UNDECLARED, verdicts=(VALID,), faults=(), test=(), runtime=(),
         RuntimeRecord(effects=effects, **dict(runtime)),
         **dict(finished),
     )
-    metrics = RunMetrics(
-        Test(system, seed=1, faults="none", **dict(test)), prepared.system, prepared.workload, prepared.deployment, run
-    )
+    metrics = RunMetrics(prepared.with_test(Test(system, seed=1, faults="none", **dict(test))), run)
     return record_of(metrics, Verdicts(tuple(verdicts)), run.interrupted, (), None, 3)
 
 

@@ -4,9 +4,9 @@ import sys
 from types import ModuleType
 
 import pytest
+from setups import prepared_run
 
-from splitbrain import SECOND, CourseLab, History, MemoryJournal, Outline, Plan, Process, Test, UsageError, store
-from splitbrain.bench.runner.preparation import resolve
+from splitbrain import SECOND, CourseLab, History, MemoryJournal, Process, Test, UsageError, store
 from splitbrain.bench.runner.recovery.recovery import Recovery
 from splitbrain.bench.runner.runner import Runner
 from splitbrain.bench.runtimes.actions import Completed, Heal, Healed, HostLost, Invoke
@@ -26,7 +26,7 @@ def drive(monkeypatch):
         module.system = store("true", port=7000, client=CLIENT, **declared)
         test = Test("stuck:system", seed=1, clients=3, operations=6, faults="none", timeout=timeout)
         journal = MemoryJournal()
-        runner = Runner(test, *resolve(test), Plan((), Outline(test.time)), journal)
+        runner = Runner(prepared_run(test), journal)
         now, healed_at, values = 0, None, {}
 
         def respond(op):

@@ -7,17 +7,16 @@ import sys
 from types import ModuleType
 
 import pytest
+from setups import prepared_run
 
 from splitbrain import Adapter, Calls, Refused, Request, Test, Unknown, UsageError, Workload, external
 from splitbrain.bench.definition.generators import Each
-from splitbrain.bench.runner.preparation import resolve
 from splitbrain.bench.runner.runner import Runner
 from splitbrain.bench.runtimes.actions import Completed, Invoke
 from splitbrain.checkers.linearizability import linearizable
 from splitbrain.checkers.models import register
 from splitbrain.histories.history import History
 from splitbrain.histories.journal import MemoryJournal
-from splitbrain.nemesis.plan import Outline, Plan
 
 SECOND = 1_000_000_000
 ANSWER = SECOND // 1000
@@ -70,7 +69,7 @@ def run_warm_up(monkeypatch):
             module.workload, workload = workload, "warming:workload"
         test = Test("warming:system", workload=workload, seed=1, clients=3, network="loopback")
         journal = MemoryJournal()
-        runner, run.now = Runner(test, *resolve(test), Plan((), Outline(test.time)), journal), 0
+        runner, run.now = Runner(prepared_run(test), journal), 0
         while True:
             events = list(journal.events)
             ops = [action.op for action in runner.next(run.now) if isinstance(action, Invoke)]

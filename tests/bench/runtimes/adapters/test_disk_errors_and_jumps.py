@@ -7,7 +7,8 @@ from traced import needs_tracer
 
 from splitbrain import Fault, FaultModel, Test, Tolerance, UsageError, run
 from splitbrain.bench.checking.runs.declarations import declaration_with
-from splitbrain.bench.runner.preparation import plan_of
+from splitbrain.bench.pipeline.preparation import plan_of
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.nemesis.cluster.state import ClusterState
 from splitbrain.nemesis.injection.targets import resolve
 from splitbrain.reports.model import reason_codes
@@ -115,13 +116,13 @@ def test_a_jump_does_not_explain_an_earlier_failure():
 @pytest.mark.parametrize("name", ["default", "clockless", "bounded"])
 def test_the_default_faults_have_no_disk_errors_or_large_jumps(name):
     for seed in range(20):
-        faults = plan_of(Test(system=f"logging_store:{name}", seed=seed)).faults
+        faults = plan_of(setup_of(Test(system=f"logging_store:{name}", seed=seed))).faults
         assert not {each.family for each in faults} & {"files.errors", "files.full"}
         assert all(each.delay <= 10_000_000 for each in faults if each.family == "clock.jump")
 
 
 def test_a_declaration_keeps_the_other_fields():
-    declaration = declaration_with(Test(system="logging_store:default"), expiry=True)
+    declaration = declaration_with(setup_of(Test(system="logging_store:default")), expiry=True)
     assert (
         declaration == "tolerance=Tolerance(kill=1, pause=1, power=1, disk_errors=True, clock_jumps=None, expiry=True)"
     )

@@ -9,6 +9,7 @@ from contextlib import closing
 import pytest
 from lagging_store import Replicas
 from msgspec.structs import replace
+from setups import pinned_tests_of
 from traced import Host, needs_tracer
 from walks import walk
 
@@ -19,7 +20,7 @@ from splitbrain.bench.runtimes.adapters.localhost_ports import localhost_ports
 from splitbrain.bench.runtimes.adapters.server import Server
 from splitbrain.bench.search.coverage_table import CoverageTable
 from splitbrain.bench.search.scheduler import Scheduler, kinds_of
-from splitbrain.bench.shrinking.pinned_test import pinned_tests
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.checkers.data_types.durability import LAGGING
 from splitbrain.nemesis.fault import Effect
 from splitbrain.nemesis.loss import Loss
@@ -73,7 +74,7 @@ def test_a_backup_that_misses_writes_fails_although_clients_follow_the_primary(n
     readers = {(each["anomaly"], result.history[each["operations"][-1]].node) for each in findings}
     assert (result.grade, readers) == ("invalid", {(LAGGING, "c2")})
     assert f"n3 lacks {len(findings)} acknowledged write" in result.record.sentence
-    _, with_final_reads, _ = pinned_tests(result)  # Shrinking begins with these tests.
+    _, with_final_reads, _ = pinned_tests_of(result)  # Shrinking begins with these tests.
     assert run(with_final_reads).found_by == result.found_by
 
 
@@ -155,8 +156,12 @@ def test_a_majority_without_its_primary_must_serve_only_if_it_can_fail_over(cli,
 
 def test_a_store_with_a_lone_primary_starts_with_walks():
     test = Test(system="lagging_store:grouped", seed=1)
-    assert "aimed" in kinds_of(test)
-    assert Scheduler(test, kinds_of(test), CoverageTable()).next_test(0, test).test.plan.steps
+    assert "aimed" in kinds_of(setup_of(test))
+    assert (
+        Scheduler(setup_of(test), kinds_of(setup_of(test)), CoverageTable())
+        .next_test(0, setup_of(test))
+        .test.plan.steps
+    )
 
 
 @pytest.mark.slow

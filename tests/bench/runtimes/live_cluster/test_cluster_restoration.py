@@ -37,9 +37,10 @@ from docker_engine import (
 from splitbrain import Test, UsageError
 from splitbrain.bench.cli.main import run
 from splitbrain.bench.exit_codes import BAD_INPUT
-from splitbrain.bench.runner.preparation import plan_of
+from splitbrain.bench.pipeline.preparation import plan_of
 from splitbrain.bench.runtimes.live_cluster.containers.helper_image import helper_image
 from splitbrain.bench.runtimes.live_cluster.undo_log import abandoned
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.bench.storage.run_directory import read_record
 from splitbrain.systems.running.description import cluster_of
 from splitbrain.systems.running.engine import Engine
@@ -80,7 +81,7 @@ def clean(*before: str) -> tuple[int, str]:
 
 
 def families(file: str, **options: object) -> set[str]:
-    return {fault.family for fault in plan_of(Test(system=file, seed=1, **options)).faults}
+    return {fault.family for fault in plan_of(setup_of(Test(system=file, seed=1, **options))).faults}
 
 
 @pytest.fixture(autouse=True)

@@ -13,8 +13,8 @@ from traces import selected, trace_of
 
 from splitbrain.bench.definition.generators import DONE, Context, Generator, Request, Update, Wait
 from splitbrain.bench.definition.test import Test
+from splitbrain.bench.pipeline.preparation import plan_of
 from splitbrain.bench.pipeline.run import RunResult, run
-from splitbrain.bench.runner.preparation import plan_of, resolve
 from splitbrain.bench.runtimes.crashes.crash import error_or_tail_of
 from splitbrain.bench.runtimes.maelstrom.clients import clients_of
 from splitbrain.bench.runtimes.maelstrom.command import command_of, folders_of
@@ -22,6 +22,7 @@ from splitbrain.bench.runtimes.maelstrom.propagation import PropagationLatency
 from splitbrain.bench.runtimes.maelstrom.requests import parse_reply, request
 from splitbrain.bench.runtimes.maelstrom.services import NAMES, services
 from splitbrain.bench.runtimes.maelstrom.unresponsive_nodes import UnresponsiveNodes
+from splitbrain.bench.setup.setup import setup_of
 from splitbrain.bench.workloads.consumers import CatchUp, Consumers
 from splitbrain.checkers.verdict import Validity
 from splitbrain.errors import UsageError
@@ -146,7 +147,7 @@ def test_requests_match_maelstroms_clients() -> None:
 @pytest.mark.parametrize(("workload", "f"), [("broadcast", "add"), ("g-set", "add"), ("lin-kv", "write")])
 def test_generated_values_start_at_zero(workload: str, f: str) -> None:
     test = Test(system="maelstrom", workload=workload, seed=1)
-    requests, context = resolve(test)[1].calls(test, Random(1)).faults, Context(0, (0,), (0,))
+    requests, context = setup_of(test).workload.calls(test, Random(1)).faults, Context(0, (0,), (0,))
     steps = [requests.next(context) for _ in range(100)]
     assert next(step.input for step in steps if isinstance(step, Request) and step.f in (f, "cas")) in (0, (0, 0))
 
@@ -177,7 +178,7 @@ def test_workloads_go_by_maelstroms_names_too() -> None:
 
 def test_transactions_are_checked_at_their_promised_level() -> None:
     def judge(*options: tuple[str, str]) -> str:
-        _, workload = resolve(Test(system="maelstrom", workload="txn-rw-register", seed=1, options=options))
+        workload = setup_of(Test(system="maelstrom", workload="txn-rw-register", seed=1, options=options)).workload
         return workload.checkers[0].name
 
     assert judge() == judge(("consistency", "strict-serializable")) == "strict-serializable"
@@ -188,26 +189,26 @@ def test_duration_and_fraction_options_are_validated() -> None:
     def test(**options: str) -> Test:
         return Test(system="maelstrom", workload="echo", seed=1, options=tuple(options.items()))
 
-    assert plan_of(test(settle="12.5s", latency="37ms", availability="0.95")).faults is not None
+    assert plan_of(setup_of(test(settle="12.5s", latency="37ms", availability="0.95"))).faults is not None
     for wrong in ({"settle": "soon"}, {"availability": "1.5"}, {"latency": "5"}):
         with pytest.raises(UsageError, match=next(iter(wrong))):
-            plan_of(test(**wrong))
+            plan_of(setup_of(test(**wrong)))
 
 
 @pytest.mark.parametrize(
     ("system", "families"), [("maelstrom", {"partition"}), ("maelstrom_restarts", {"partition", "kill", "pause"})]
 )
 def test_default_faults_match_maelstrom(system: str, families: set[str]) -> None:
-    plans = [plan_of(Test(system=system, workload="lin_kv", seed=seed)).faults for seed in range(30)]
+    plans = [plan_of(setup_of(Test(system=system, workload="lin_kv", seed=seed))).faults for seed in range(30)]
     faults = [fault for plan in plans for fault in plan]
     assert {fault.family for fault in faults} == families
     assert {fault.shape for fault in faults} <= {"isolate", "random-halves", "with-one", "majorities-ring", ""}
     long = plan_of(
-        Test(system=system, workload="lin_kv", seed=1, time=10_000 * SECOND)
+        setup_of(Test(system=system, workload="lin_kv", seed=1, time=10_000 * SECOND))
     ).faults  # the end cuts off one only
     assert mean(fault.lasts for fault in long) == pytest.approx(10 * SECOND, rel=0.1)
     assert all(len(plan) > 1 for plan in plans)
-    named = plan_of(Test(system=system, workload="lin_kv", seed=1, faults="messages.loss")).faults
+    named = plan_of(setup_of(Test(system=system, workload="lin_kv", seed=1, faults="messages.loss"))).faults
     assert {fault.family for fault in named} == {"messages.loss"}
 
 
