@@ -224,7 +224,7 @@ def is_noticed(mutant: Mutant | None, copy: Path, compiler: str) -> bool:
             raise SystemExit(f"{mutant.file} has no {mutant.words!r}: bring the mutant {mutant.name!r} up to date")
         (native / mutant.file).write_text(text.replace(mutant.words, mutant.others))
     options = ["-std=c++17", "-O1", "-w", "-fPIC", "-shared", f"-I{sysconfig.get_paths()['include']}"]
-    kernel_file = native / "_kernel.abi3.so"
+    kernel_file = native / Path(str(_kernel.__file__)).name  # Under another name, the built kernel may be loaded.
     subprocess.run([compiler, *options, str(native / "binding.cpp"), "-o", str(kernel_file)], check=True)
     environment = {**os.environ, "PYTHONPATH": str(copy)}
     command = [sys.executable, str(copy / "tests" / "helpers" / "kernel_mutants.py"), "--decide", str(kernel_file)]
