@@ -8,10 +8,11 @@ The names below describe released files, so they never follow a rewording.
 
 from typing import Final
 
+from msgspec import UNSET
 from msgspec.structs import replace
 
 from splitbrain.reports.model.causes import origin_of
-from splitbrain.reports.model.origin import CRASH, ERLANG_PREFIX, Origin
+from splitbrain.reports.model.origin import CRASH, ERLANG_PREFIX, LIVENESS, Origin
 
 from ..execution.row import ResultRow
 from .failure_db import Example
@@ -33,8 +34,9 @@ def is_renamed(example: Example, row: ResultRow) -> bool:
         return False
     if example.origin is None and example.name == stored.finder:
         # An invariant's message may have been reworded. Runs were named after an ignored invariant too.
-        is_ignored = stored.finder in row.found_by and bool(row.ignored) and row.origin.finder != CRASH
-        return row.origin.finder == stored.finder or is_ignored
+        # Only a run that ignores all of its broken invariants is named after a checker's violation or a stall.
+        ignores_invariants = row.fault_kinds is not UNSET or row.origin.finder == LIVENESS
+        return row.origin.finder == stored.finder or (ignores_invariants and stored.finder in row.found_by)
     if row.missed_as and stored == Origin(row.origin.finder, row.missed_as):
         return True
     return _is_refined(stored, row.origin, minor_release=_FIRST_RELEASE + _PLANNERS.index(planner))

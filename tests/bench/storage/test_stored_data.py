@@ -125,7 +125,7 @@ def test_a_stored_invariant_group_is_recognized_after_its_message_was_reworded()
     # The stored invariant is broken too, but later than another one.
     other = replace(today, origin=Origin("another-invariant"), cause="another-invariant: in other words")
     # With `--fail-on`, a run whose invariant is ignored has the name of its anomaly.
-    ignored = replace(other, origin=Origin("linearizable", "stale read"), ignored=("ignored: the invariant",))
+    ignored = replace(other, origin=Origin("linearizable", "stale read"), fault_kinds=())
     assert [campaign.add(row).new for row in (today, ignored, other)] == [False, False, True]
 
 
