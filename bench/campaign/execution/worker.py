@@ -60,7 +60,8 @@ def forked_main(log: IO[bytes], jobs: IO[bytes], results: IO[bytes]) -> None:
 def _run_jobs(jobs: IO[bytes], results: IO[bytes]) -> None:
     ignore_output_errors(masks_secrets=True)
     decoder = msgspec.json.Decoder(Job)
-    gc.freeze()  # The modules stay until the end.
+    gc.freeze()  # The modules stay until the end, so collections need not visit them.
+    frozen_modules = len(sys.modules)
     gc.set_threshold(SIMULATION_GC_THRESHOLD)
 
     def send(message: ResultRow | Progress | str, prefix: bytes) -> None:
@@ -76,6 +77,9 @@ def _run_jobs(jobs: IO[bytes], results: IO[bytes]) -> None:
             row = _row(decoder.decode(line), send)
         send(row, b"")
         gc.collect()  # This test's garbage is still in the CPU cache, and a long run leaves some in old generations.
+        if len(sys.modules) > frozen_modules:  # The test has loaded its system, or a lazy import.
+            gc.freeze()
+            frozen_modules = len(sys.modules)
 
 
 def _row(job: Job, send: Send) -> ResultRow:

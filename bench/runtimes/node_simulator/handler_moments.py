@@ -26,11 +26,15 @@ class HandlerMoments:
     def is_moment(self, host: Host, event: object, sender: str | None, now: int) -> bool:
         """Called after each handler of a server, while its messages are still in `host.outputs`."""
         moments, name = self._moments, host.name
-        receivers = {output[1].dst for output in host.outputs if output[0] == SEND}
-        clients = receivers.difference(self._servers)
-        for client in clients:
-            moments.responders[client] = name
-        if len(receivers) - len(clients) > 1:
+        receivers: set[str] = set()
+        client_count = 0
+        for output in host.outputs:
+            if output[0] == SEND and (receiver := output[1].dst) not in receivers:
+                receivers.add(receiver)
+                if receiver not in self._servers:
+                    moments.responders[receiver] = name
+                    client_count += 1
+        if len(receivers) - client_count > 1:
             moments.broadcast_at[name] = now
         if not moments.awaited or (name not in moments.among and moments.awaited != "packet"):
             return False
@@ -44,7 +48,7 @@ class HandlerMoments:
                 return moments.reach(name, sender)
             case "election" if role := host.believes():  # A candidate may broadcast too.
                 is_leading = role in PRIMARY_ROLES and len(receivers) > 1
-                return (is_leading or bool(clients)) and moments.reach(name, sender)
+                return (is_leading or client_count > 0) and moments.reach(name, sender)
             case "reply" if not (receivers == {sender} and _is_uncommon_reply(host, sender)):
                 return False
         return moments.record_reaction(name, sender, receivers)

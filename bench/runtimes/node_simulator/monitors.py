@@ -28,22 +28,20 @@ class Monitors:
     ) -> None:
         self._reports = reports
         self._failed = failed
-        self._watches: dict[type, tuple[_Watch, ...]] = {}
+        self.watches: dict[type, tuple[_Watch, ...]] = {}
+        """The subscribers of each type of event. Most types have none."""
         self._all = [*map(_Watch, monitors)]
         for watch in self._all:
             for event_type in watch.events:
-                self._watches[event_type] = (*self._watches.get(event_type, ()), watch)
+                self.watches[event_type] = (*self.watches.get(event_type, ()), watch)
 
     @property
     def evaluated(self) -> tuple[str, ...]:
         """The names of the monitors that have observed an event."""
         return tuple(watch.name for watch in self._all if "observe" in vars(watch))
 
-    def notify(self, host: Host, event: object) -> None:
-        """Pass a running server to each monitor that subscribes to this event's type."""
-        watches = self._watches.get(type(event))
-        if watches is None:
-            return
+    def notify(self, watches: Sequence[_Watch], host: Host, event: object) -> None:
+        """Pass a running server to the `watches` of this event's type."""
         node = host.parts[""].instance  # the node itself, not a nested one
         name = host.name
         for watch in watches:
@@ -60,7 +58,7 @@ class Monitors:
         watch.state = state
         if isinstance(state, Broken):
             for event_type in watch.events:
-                self._watches[event_type] = tuple(one for one in self._watches[event_type] if one is not watch)
+                self.watches[event_type] = tuple(one for one in self.watches[event_type] if one is not watch)
             self._reports.append(InvariantBroken(watch.name, state.sentence, name, str(state.reason or "")))
 
 

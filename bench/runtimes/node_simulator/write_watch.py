@@ -27,8 +27,9 @@ class WriteWatch:
     def written(self, host: Host) -> Writes | None:
         """Return the writes of the handler that has just ended, or None if there are fewer than two."""
         disk = host.disk
-        last, self._last[host.name] = self._last[host.name], disk.writes
-        if disk.writes - last < 2:
+        last = self._last[host.name]
+        latest = self._last[host.name] = disk.writes
+        if latest - last < 2:
             return None
         kinds = [self._describe(key, value) for key, value in disk.changes_after(last)]
         if len(kinds) < 2:

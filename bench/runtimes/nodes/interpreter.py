@@ -101,10 +101,10 @@ class Interpreter(ABC):
             self._hold(host, event)
         elif outputs := host.outputs:
             host.outputs = []
-            if self._triggers.isdisjoint(OUTPUT_TRIGGERS):
-                self._emit(host, outputs)
-            else:
+            if self._triggers:
                 self._release(host, outputs)
+            else:  # the common case, which saves a call
+                self._emit(host, outputs)
 
     def _hold(self, host: Host, event: object) -> None:
         """Hold a handler's outputs until its sync is done and the outputs of earlier handlers have been released.
@@ -129,23 +129,25 @@ class Interpreter(ABC):
             return
         host.disk.finish(mark)
         self._log_event("sync", host, mark)
-        for entry in [entry for entry in host.held if entry.waiting][:requests]:
-            entry.waiting = False
-            self._fire("sync_done", entry.event, host)
+        for entry in tuple(host.held):
+            if entry.waiting:
+                entry.waiting = False
+                self._fire("sync_done", entry.event, host)
+                if not (requests := requests - 1):
+                    break
         self._drain(host)
 
     def _drain(self, host: Host) -> None:
         """Release held outputs in order, up to the first that still wait for a sync."""
         held = host.held
         while held and not held[0].waiting and not host.blocked:
-            outputs = held.popleft().outputs
-            if self._triggers:
-                self._release(host, outputs)
-            else:
-                self._emit(host, outputs)
+            self._release(host, held.popleft().outputs)
 
     def _release(self, host: Host, outputs: Outputs) -> None:
-        """Emit outputs one at a time, so that a trigger can fire between them. A paused node holds the rest."""
+        """Emit outputs, one at a time if a trigger can fire between them. A node that it pauses holds the rest."""
+        if self._triggers.isdisjoint(OUTPUT_TRIGGERS):
+            self._emit(host, outputs)
+            return
         for position, output in enumerate(outputs):
             is_send = output[0] == SEND
             if is_send:

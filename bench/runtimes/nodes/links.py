@@ -181,6 +181,8 @@ class Link:
         """
         if self.cuts:
             return self.drop(parcel)
+        if not self.rules:
+            return [0]
         if self._hold_if_link_held(parcel):
             return "hold"
 
@@ -246,7 +248,7 @@ class OutgoingLinks(dict[str, Link]):
 
 def chance(*identity: int) -> float:
     """Return a keyed draw from [0, 1). The hash of a tuple of integers does not depend on the hash seed."""
-    return (hash(identity) & _MANTISSA_MASK) / (_MANTISSA_MASK + 1)
+    return (hash(identity) & _MANTISSA_MASK) * 2.0**-53
 
 
 @cache
