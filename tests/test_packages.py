@@ -12,7 +12,7 @@ import splitbrain
 
 ROOT = Path(__file__).resolve().parents[1]
 CODE = ("splitbrain", "histories", "checkers", "systems", "nemesis", "reports", "bench")
-BUILT = {"__pycache__", ".so", ".failure"}
+BUILT = {"__pycache__", ".so"}
 
 
 @pytest.mark.slow
