@@ -73,7 +73,7 @@ jobs:
       - run: PYTHONPATH="$PWD/cpython/Lib" bash .ci/services
   platforms:
     runs-on: ${{ matrix.os }}
-    timeout-minutes: 20
+    timeout-minutes: 30
     strategy:
       fail-fast: false
       matrix:
@@ -84,4 +84,5 @@ jobs:
         with:
           python-version-file: .python-version
       - run: pip install . pytest pytest-timeout pytest-xdist
+      - run: python .ci/native.py
       - run: pytest -ra --noconftest -m "slow or not slow" tests/bench/cli/test_other_platforms.py tests/support/test_durations.py

@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        step: [power_failures, real_time, servers, containers, file_systems, conda, free_threading, url, lowest, confined, wine]
+        step: [power_failures, real_time, servers, containers, file_systems, conda, free_threading, url, zig, lowest, confined, wine]
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-python@v6
