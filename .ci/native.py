@@ -8,11 +8,12 @@ import splitbrain.bench
 import splitbrain.checkers
 import splitbrain.histories
 
+names = []
 for layer in (splitbrain.histories, splitbrain.checkers, splitbrain.bench):
     folder = Path(layer.__path__[0])
     modules = [types.relative_to(folder).with_suffix("") for types in folder.rglob("_native/_*.pyi")]
     if not modules:
         sys.exit(f"{folder} has no native code at all")
-    for module in modules:
-        if module.name != "_tracer" or sys.platform == "linux":
-            importlib.import_module(".".join((layer.__name__, *module.parts)))
+    names += [".".join((layer.__name__, *module.parts)) for module in modules]
+loaded = [importlib.import_module(name) for name in names if sys.platform == "linux" or not name.endswith("._tracer")]
+sys.stdout.write(f"Loaded {len(loaded)} native modules\n")
