@@ -21,7 +21,7 @@ from splitbrain.reports.trace.conclusions import with_field, with_required_fault
 from splitbrain.reports.trace.fault_fields import faults_field, no_return_field
 from splitbrain.reports.trace.key_reasons import with_key_reasons, with_ranked_faults
 from splitbrain.reports.trace.shown_faults import SHOWN_FAULT
-from splitbrain.support.time_limit import OutOfTimeError as OutOfTimeError
+from splitbrain.support.time_limit import OutOfTimeError
 
 from .counterfactuals import Counterfactuals
 

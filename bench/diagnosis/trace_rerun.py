@@ -37,6 +37,7 @@ from splitbrain.reports.trace.key_events import with_key_events
 from splitbrain.reports.trace.ownership import ownership
 from splitbrain.reports.trace.steps import RecordedSteps, Step
 from splitbrain.support.garbage_collection import rare_collections
+from splitbrain.support.time_limit import OutOfTimeError
 from splitbrain.support.units import MILLISECOND, SECOND
 
 from ..checking.runs.live_check import LiveChecker
@@ -44,7 +45,7 @@ from ..runner.prepared_run import PreparedRun
 from ..runtimes.node_simulator.programs import Programs
 from ..runtimes.runtime import InspectedRuntime
 from .counterfactuals import Counterfactuals
-from .required_faults import OutOfTimeError, suspected_period, with_point_of_no_return, with_tested_faults
+from .required_faults import suspected_period, with_point_of_no_return, with_tested_faults
 from .rerun import replay_with_steps
 from .servers import servers_of
 

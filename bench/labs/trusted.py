@@ -23,7 +23,7 @@ class TrustedNodeFactory(ConfiguringFactory):
         # This runs at every start of the node, so the first call saves that stream on the host.
         seeds = vars(host).setdefault("seeds_of_lives", host.random)
         host.random = stream(seeds.getrandbits(63), "node", host.name)
-        host.context = _Context
+        host.context_class = _Context
 
 
 def print_to_log(*values: object, sep: str | None = None, **_: object) -> None:

@@ -32,7 +32,7 @@ type Directories = dict[str, bytes]
 """Packed run directories, by their paths on the coordinator."""
 
 
-class Setup(msgspec.Struct, frozen=True, kw_only=True):
+class WorkerSetup(msgspec.Struct, frozen=True, kw_only=True):
     """Everything that a worker needs for a campaign, except the bundle itself."""
 
     campaign: str
@@ -61,13 +61,13 @@ class Reply(msgspec.Struct, frozen=True, kw_only=True):
     refusal: str = ""  # why the worker cannot run the tests, if it cannot
 
 
-def setup_of(campaign: str, tests: Sequence[Job], bundle: Bundle, limits: Limits) -> Setup:
+def worker_setup(campaign: str, tests: Sequence[Job], bundle: Bundle, limits: Limits) -> WorkerSetup:
     manifest = bundle.manifest
     to_root = os.path.relpath(".", manifest.working_directory)
     # The user's code names these files, but the bundle lacks them.
     data = {os.path.relpath(path): file_hash(path) for job in tests for path in unbundled_data(job.test)}
     bundled = {os.path.relpath(name, manifest.working_directory): digest for name, digest in manifest.files.items()}
-    return Setup(
+    return WorkerSetup(
         campaign=campaign,
         bundle=bundle.digest,
         project_root=os.path.abspath(to_root).rstrip(os.sep),

@@ -41,7 +41,7 @@ from ...runtimes.bundle import Bundle, relocated
 from . import dask_worker
 from .batches import Batch, BatchQueue
 from .dask_calls import CALL_TIMEOUT_SECONDS, connect, start_call
-from .dask_messages import TOPIC, Reply, setup_of, unpack
+from .dask_messages import TOPIC, Reply, unpack, worker_setup
 from .job import Job, JobPurpose, row_without_result
 from .loop import TICK_SECONDS
 from .pool import Limits
@@ -118,7 +118,7 @@ class Cluster:
         self._early = early
         self._warn = warn
         self._campaign = uuid.uuid4().hex
-        self._setup = msgspec.msgpack.encode(setup_of(self._campaign, tests, bundle, limits))
+        self._setup = msgspec.msgpack.encode(worker_setup(self._campaign, tests, bundle, limits))
         # Jobs are sent with their paths in the bundle. This translates the paths in result rows back.
         self._original_paths = {new: old for old, new in bundle.manifest.relocations.items()}
         self._workers: dict[str, _Worker] = {}

@@ -35,7 +35,7 @@ from ...definition.paths import staged_path
 from ...definition.user_files import file_hash
 from ...runtimes.bundle import Bundle
 from . import inventory
-from .dask_messages import BATCH_SECONDS, TOPIC, Directories, Reply, Setup, packed
+from .dask_messages import BATCH_SECONDS, TOPIC, Directories, Reply, WorkerSetup, packed
 from .job import Job
 from .loop import TICK_SECONDS
 from .pool import Pool, Project
@@ -50,7 +50,7 @@ _sessions: Final[dict[str, _Session]] = {}
 
 def set_up(message: bytes, archive: bytes | None = None) -> bytes:
     """Prepare this worker for a campaign, or reply why it cannot take part."""
-    setup = msgspec.msgpack.decode(message, type=Setup)
+    setup = msgspec.msgpack.decode(message, type=WorkerSetup)
     for campaign, session in [*_sessions.items()]:
         if campaign == setup.campaign or session.is_abandoned:
             close(campaign)
@@ -93,7 +93,7 @@ def close(campaign: str) -> None:
 class _Session:
     """The files and processes of one campaign, shared by the worker's threads. Raises UsageError if code differs."""
 
-    def __init__(self, setup: Setup, bundle: Bundle) -> None:
+    def __init__(self, setup: WorkerSetup, bundle: Bundle) -> None:
         self._setup = setup
         self._folder = Path(tempfile.mkdtemp(prefix="splitbrain-", dir=_worker().local_directory)).resolve()
         try:
