@@ -4,6 +4,7 @@ Links are directed: `(src, dst)` drops the messages from `src` to `dst`. A two-w
 """
 
 from collections.abc import Iterable, Sequence
+from functools import lru_cache
 from itertools import permutations
 
 type Grudge = tuple[tuple[str, str], ...]
@@ -21,6 +22,7 @@ def directed_cut(deaf: Iterable[str], senders: Sequence[str]) -> Grudge:
     return tuple(sorted((src, dst) for dst in deaf for src in senders if src != dst))
 
 
+@lru_cache(64)  # A walk repeats a few partitions many times.
 def sides(grudge: Grudge) -> tuple[tuple[str, ...], ...]:
     """Invert `split`: return the sorted sides of a grudge, or () if it is not a split.
 
