@@ -1,4 +1,4 @@
-"""Each bundled database is started, asked and ended. `bash .ci/run servers` installs them, and runs this."""
+"""Each bundled database runs each of its workloads. `bash .ci/run servers` installs them, and runs this."""
 
 from collections.abc import Callable
 
@@ -7,18 +7,23 @@ import pytest
 from splitbrain import Test, run
 from splitbrain.bench.definition import catalogue
 from splitbrain.support.units import SECOND
-from splitbrain.systems.external.catalogue import DATABASES
+from splitbrain.systems.external.catalogue import DATABASES, missing_driver
 
 pytestmark = pytest.mark.servers
 STRONGEST = {"zookeeper": {"reads": "with-write"}}
-"""Options of databases whose defaults allow stale reads without any fault."""
+"""Options of databases whose defaults allow anomalies without any fault."""
 
 
-@pytest.mark.parametrize("name", DATABASES)
-def test_a_short_run_is_valid(name: str, installed: Callable[[str], object]) -> None:
+def workloads_of(name: str) -> list[str | None]:
+    """A database whose driver is missing cannot be loaded. It gets one test, which is skipped."""
+    return [None] if missing_driver(name) else [*catalogue.supported_workloads(catalogue.system(name))]
+
+
+@pytest.mark.parametrize(("name", "workload"), [(name, each) for name in DATABASES for each in workloads_of(name)])
+def test_a_short_run_is_valid(name: str, workload: str, installed: Callable[[str], object]) -> None:
     installed(name)
-    given = {"mode": "real", "time": 20 * SECOND, "operations": 100, "rate": 100, "options": STRONGEST.get(name, {})}
-    result = run(Test(system=name, workload=catalogue.system(name).workloads[0], faults="none", seed=1, **given))
+    given = {"mode": "real", "time": 20 * SECOND, "operations": 100, "rate": 200, "options": STRONGEST.get(name, {})}
+    result = run(Test(system=name, workload=workload, faults="none", seed=1, **given))
     assert result.record.grade == "valid", result.record.sentence
     done = [op.f for op in result.history.operations if op.outcome == "ok"]
     assert len(done) >= 50
