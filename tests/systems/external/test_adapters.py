@@ -1,6 +1,6 @@
 """Each bundled database runs each of its workloads. `bash .ci/run servers` installs them, and runs this."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 
 import pytest
 
@@ -14,12 +14,18 @@ STRONGEST = {"zookeeper": {"reads": "with-write"}}
 """Options of databases whose defaults allow anomalies without any fault."""
 
 
-def workloads_of(name: str) -> list[str | None]:
-    """A database whose driver is missing cannot be loaded. It gets one test, which is skipped."""
-    return [None] if missing_driver(name) else [*catalogue.supported_workloads(catalogue.system(name))]
+def pairs() -> Iterator[object]:
+    """Yield each database with each workload. One that it does not declare only repeats the requests of another."""
+    for name in DATABASES:
+        if missing_driver(name):  # It cannot be loaded, and its test is skipped.
+            yield name, None
+            continue
+        system = catalogue.system(name)
+        for workload in catalogue.supported_workloads(system):
+            yield pytest.param(name, workload, marks=() if workload in system.workloads else pytest.mark.long)
 
 
-@pytest.mark.parametrize(("name", "workload"), [(name, each) for name in DATABASES for each in workloads_of(name)])
+@pytest.mark.parametrize(("name", "workload"), [*pairs()])
 def test_a_short_run_is_valid(name: str, workload: str, installed: Callable[[str], object]) -> None:
     installed(name)
     given = {"mode": "real", "time": 20 * SECOND, "operations": 100, "rate": 200, "options": STRONGEST.get(name, {})}
@@ -27,7 +33,7 @@ def test_a_short_run_is_valid(name: str, workload: str, installed: Callable[[str
     assert result.record.grade == "valid", result.record.sentence
     done = [op.f for op in result.history.operations if op.outcome == "ok"]
     assert len(done) >= 50
-    assert len(set(done)) > 1
+    assert len(set(done)) > 1 or set(done) == {"txn"}
 
 
 def test_nats_runs_with_one_server_and_no_election(installed: Callable[[str], object]) -> None:

@@ -30,13 +30,12 @@ def installed() -> None:
 
 @pytest.mark.sample
 @pytest.mark.usefixtures("installed")
-@pytest.mark.parametrize("workload", ["bank", pytest.param("ranges", marks=pytest.mark.slow)])
-def test_a_short_run_is_valid_and_leaves_nothing_behind(workload: str, tmp_path: Path) -> None:
+def test_a_short_run_is_valid_and_leaves_nothing_behind(tmp_path: Path) -> None:
     arguments = [
         "run",
         "postgres",
         "--workload",
-        workload,
+        "bank",
         "--mode=real",
         "--faults",
         "none",
