@@ -15,6 +15,7 @@ from splitbrain.reports.model.causes import origin_of
 from splitbrain.reports.model.origin import CRASH, ERLANG_PREFIX, LIVENESS, Origin
 
 from ..execution.row import ResultRow
+from ..grouping.signature import FailureSignature
 from .failure_db import Example
 
 _PLANNERS: Final = range(4, 11)
@@ -24,28 +25,26 @@ _FIRST_RELEASE: Final = 6
 
 def is_renamed(example: Example, row: ResultRow) -> bool:
     """Return whether the release that stored the example may have given its name to the run's failure."""
-    planner = example.test.get("planner", 0)
-    if planner not in _PLANNERS:
-        return False
     stored = example.origin or origin_of(example.cause, example.sentence)
-    if "risky-move" in row.doubts:  # These runs had no reason code.
-        return stored.finder == row.grade and "fails only with" in stored.reason
-    if row.origin is None:
-        return False
+    current = FailureSignature.of(row).origin
     if example.origin is None and example.name == stored.finder:
-        # An invariant's message may have been reworded. Runs were named after an ignored invariant too.
-        # Only a run that ignores all of its broken invariants is named after a checker's violation or a stall.
-        ignores_invariants = row.fault_kinds is not UNSET or row.origin.finder == LIVENESS
-        return row.origin.finder == stored.finder or (ignores_invariants and stored.finder in row.found_by)
-    if row.missed_as and stored == Origin(row.origin.finder, row.missed_as):
+        # An invariant's message may have been reworded. Up to 0.7, an ignored invariant named its run too. Today only a
+        # run that ignores all of its broken invariants is named after a checker's violation or a stall.
+        ignores_invariants = row.fault_kinds is not UNSET or current.finder == LIVENESS
+        return current.finder == stored.finder or (ignores_invariants and stored.finder in row.found_by)
+
+    planner = example.test.get("planner", 0)
+    if planner not in _PLANNERS or stored.finder != current.finder:
+        return False
+    if "risky-move" in row.doubts:  # These runs had no reason code.
+        return "fails only with" in stored.reason
+    if row.missed_as == stored.reason:
         return True
-    return _is_refined(stored, row.origin, minor_release=_FIRST_RELEASE + _PLANNERS.index(planner))
+    return _is_refined(stored, current, minor_release=_FIRST_RELEASE + _PLANNERS.index(planner))
 
 
 def _is_refined(stored: Origin, current: Origin, minor_release: int) -> bool:
     """Return whether a later release has given some of the failures with the stored origin the current one."""
-    if stored.finder != current.finder:
-        return False
     if current.finder == CRASH:  # The exit of an Erlang VM had no reason.
         is_erlang = current.reason.startswith(ERLANG_PREFIX)
         return is_erlang and replace(current, reason="").across_versions == stored.across_versions
