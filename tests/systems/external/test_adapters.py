@@ -29,6 +29,8 @@ def pairs() -> Iterator[object]:
 def test_a_short_run_is_valid(name: str, workload: str, installed: Callable[[str], object]) -> None:
     installed(name)
     given = {"mode": "real", "time": 20 * SECOND, "operations": 100, "rate": 200, "options": STRONGEST.get(name, {})}
+    if name == "galera" and workload != catalogue.system(name).workloads[0]:
+        given["servers"] = 1  # Each further node starts with a state transfer, which takes seconds.
     result = run(Test(system=name, workload=workload, faults="none", seed=1, **given))
     assert result.record.grade == "valid", result.record.sentence
     done = [op.f for op in result.history.operations if op.outcome == "ok"]
