@@ -92,8 +92,10 @@ private:
 
     // Here and in `set`, the maximum keeps an integer, and maps every list constant to `empty_list`.
     bool equals(const Cell& cell, int64_t value) const {
-        return cell.number == std::max(value, empty_list) &&
-               std::equal(cell.list.begin(), cell.list.end(), begin(value), end(value));
+        if (cell.number != std::max(value, empty_list)) return false;
+        // libc++ would pass the null pointer of an empty vector to memcmp, which is very slow with AVX-512.
+        if (cell.list.empty()) return begin(value) == end(value);
+        return std::equal(cell.list.begin(), cell.list.end(), begin(value), end(value));
     }
 
     void set(Cell& cell, int64_t value) const {
