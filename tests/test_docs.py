@@ -216,6 +216,7 @@ def test_links_work_from_a_package_index(repository: str, monkeypatch: pytest.Mo
     given: dict[str, Any] = {}
     monkeypatch.setattr("setuptools.setup", lambda **keywords: given.update(keywords))
     monkeypatch.setenv("SPLITBRAIN_REPOSITORY", repository)
+    monkeypatch.syspath_prepend(ROOT)  # for build_backend.py
     runpy.run_path(str(ROOT / "setup.py"))
     links = re.findall(r"\]\(([^)#]+)\)", given["long_description"])
     urls = [*links, *given["project_urls"].values()]
