@@ -75,6 +75,19 @@ def test_members_of_archives(tmp_path: Path, kind: str, form: str) -> None:
     assert read(Path(shutil.make_archive(str(tmp_path / "a"), kind, tmp_path / "in"), "h")).decode() == TEXT
 
 
+def test_a_member_of_an_archive_is_read_on_windows(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def open_as_on_windows(path, mode):
+        raise FileNotFoundError(path)  # Unix says that the archive is not a directory.
+
+    (tmp_path / "in").mkdir()
+    (tmp_path / "in" / "h").write_text(TEXT, "utf-8")
+    archive = shutil.make_archive(str(tmp_path / "a"), "zip", tmp_path / "in")
+    monkeypatch.setattr("splitbrain.histories.files.open", open_as_on_windows, raising=False)
+    assert read(Path(archive, "h")).decode() == TEXT
+    with pytest.raises(HistoryError, match="no such file"):
+        read(Path(archive, "other"))
+
+
 def test_a_history_is_saved_compressed(tmp_path: Path) -> None:
     (tmp_path / "in.jsonl").write_text('{"client": 0, "op": "write", "value": 3, "start": 1000, "end": 2000}\n')
     history = load(tmp_path / "in.jsonl")
