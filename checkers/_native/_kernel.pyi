@@ -97,17 +97,6 @@ def tighten(
     stop: bytearray,
     /,
 ) -> Columns: ...
-def rank(
-    kind: Numbers,
-    a: Numbers,
-    b: Numbers,
-    call: Numbers,
-    return_: Numbers,
-    seconds: float,
-    bytes_: int,
-    stop: bytearray,
-    /,
-) -> Columns: ...
 def verify(
     kind: Numbers,
     a: Numbers,

@@ -11,7 +11,6 @@
 #include "batches.hpp"
 #include "cells.hpp"
 #include "frontier.hpp"
-#include "rank.hpp"
 #include "reference.hpp"
 #include "registers.hpp"
 
@@ -283,35 +282,6 @@ PyObject* tighten(PyObject*, PyObject* arguments) {
     });
 }
 
-// Sorts operations by call, and converts timestamps to positions. Returns the new columns and the original indices.
-PyObject* rank(PyObject*, PyObject* arguments) {
-    PyObject *kind_column, *expected_column, *written_column, *call_column, *ret_column;
-    Budget budget;
-    if (!PyArg_ParseTuple(arguments, "OOOOOdKO", &kind_column, &expected_column, &written_column, &call_column,
-                          &ret_column, &budget.seconds, &budget.bytes, &budget.stop))
-        return nullptr;
-    return guarded([&] {
-        Buffer kinds, expected_buffer, written_buffer, calls, rets;
-        const uint8_t* kind = kinds.get<uint8_t>(kind_column);
-        const Py_ssize_t size = kinds.size<uint8_t>();
-        const int32_t *expected = expected_buffer.get<int32_t>(expected_column, size),
-                      *written = written_buffer.get<int32_t>(written_column, size);
-        const int64_t *call_times = calls.get<int64_t>(call_column, size),
-                      *return_times = rets.get<int64_t>(ret_column, size);
-        ResultColumns result;
-        const StopReason reason = run_with_limits(budget, [&](Meter& meter, WithoutGil& gil) {
-            RankedOperations ranked(call_times, return_times, checked_size(size), meter);
-            result.add_gathered(kind, ranked.order, meter, gil);
-            result.add_gathered(expected, ranked.order, meter, gil);
-            result.add_gathered(written, ranked.order, meter, gil);
-            result.add(std::move(ranked.call), meter, gil);
-            result.add(std::move(ranked.ret), meter, gil);
-            result.add(std::move(ranked.order), meter, gil);
-        });
-        return result.to_tuple(reason);
-    });
-}
-
 PyObject* verify(PyObject*, PyObject* arguments) {
     RegisterArguments raw{};
     PyObject* order_column;
@@ -502,7 +472,6 @@ PyMethodDef methods[] = {
     {"search_cells", search_cells, METH_VARARGS, "Search for a linearization, with a program for each operation."},
     {"zones", zones, METH_VARARGS, "Decide registers whose values are written once."},
     {"tighten", tighten, METH_VARARGS, "Drop unobserved pending operations, and narrow intervals."},
-    {"rank", rank, METH_VARARGS, "Sort operations by call, and convert timestamps to event positions."},
     {"verify", verify, METH_VARARGS, "Whether an order of operations on a register is a linearization."},
     {nullptr, nullptr, 0, nullptr},
 };

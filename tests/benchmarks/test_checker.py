@@ -15,7 +15,6 @@ from click.testing import CliRunner
 from oracles.random_columns import is_linearizable
 
 import splitbrain
-from splitbrain.checkers.linearizability.engines import kernel
 from splitbrain.histories.formats.known_formats import read_natively
 
 SMALL = Shape(12, clients=3)
@@ -61,7 +60,7 @@ def test_all_forms_are_the_same_history() -> None:
     history, (columns,) = forms.history(recorded), forms.columns(recorded)
     assert len(history) == 200
     assert splitbrain.check(history).validity == "valid"
-    assert kernel.ranked(forms.unsorted(recorded))[0] == columns
+    assert [*columns.times.call] == sorted(operation.call for operation in history.operations)
 
 
 def test_strings_are_linearizable() -> None:

@@ -76,8 +76,6 @@ def prepared(contender: str, input_kind: str, path: str) -> Check:
         return rivals.prepared_history(history) if rival else lambda: check_operations(history)
     with Path(path).open("rb") as file:
         data = pickle.load(file)
-    if input_kind == "times":
-        return rivals.prepared_columns((data,)) if rival else lambda: check_times(data)
     return rivals.prepared_columns(data) if rival else lambda: check_columns(data)
 
 
@@ -94,11 +92,6 @@ def check_columns(keys: Sequence[RegisterColumns]) -> bool | None:
         if not kernel.is_linearization(checked_columns, result.order):
             raise AssertionError("the witness is not a linearization")
     return True
-
-
-def check_times(columns: RegisterColumns) -> bool | None:
-    """Rank unsorted timestamps, then check the columns."""
-    return check_columns((kernel.ranked(columns)[0],))
 
 
 def check_operations(history: History) -> bool | None:

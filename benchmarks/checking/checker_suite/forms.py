@@ -1,4 +1,4 @@
-"""Converts generated histories to the checker's inputs: ranked columns, raw timestamps or a History."""
+"""Converts generated histories to the checker's inputs: ranked columns or a History."""
 
 from array import array
 from collections.abc import Iterator
@@ -14,7 +14,6 @@ from splitbrain.checkers.linearizability.engines.columns import (
     RegisterColumns,
     Times,
 )
-from splitbrain.checkers.linearizability.engines.kernel import NO_RETURN_TIME
 from splitbrain.histories.event import Completion, Event, Invocation
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Value
@@ -28,13 +27,6 @@ def columns(recorded: Recorded) -> list[RegisterColumns]:
     order = np.argsort(recorded.key, kind="stable")
     parts = np.split(order, np.flatnonzero(np.diff(recorded.key[order])) + 1)
     return [_columns(recorded, Times(_array("i", call[part]), _array("i", return_[part])), part) for part in parts]
-
-
-def unsorted(recorded: Recorded, seed: int = 1) -> RegisterColumns:
-    """The operations of a single-key history, shuffled and with nanosecond timestamps."""
-    order = np.random.default_rng(seed).permutation(len(recorded))
-    ends = np.where(recorded.return_ == OPEN, NO_RETURN_TIME, recorded.return_)
-    return _columns(recorded, Times(_array("q", recorded.call[order]), _array("q", ends[order])), order)
 
 
 def _ranked(recorded: Recorded) -> tuple[Ints, Ints]:

@@ -146,7 +146,7 @@ UNDECIDED: Final = 2
 
 def measure_peer(row: Row, peer: Peer, folder: Path, limits: Limits) -> Cell:
     """Measure the external checker, ignoring its verdict."""
-    if row.series.input_kind == "times" or row.history.operations > 1_000_000:
+    if row.history.operations > 1_000_000:
         return Cell(missing="not run")
     path = folder / "peer"
     if not prepare(row, peer.format, path):

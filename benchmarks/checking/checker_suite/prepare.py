@@ -31,8 +31,7 @@ def main(row: Row, format: str, path: Path) -> bool:
         save(history_of(row), path)
         return True
     assert not isinstance(row.history, Strings | Object)
-    recorded = record(row.history)
-    data = forms.unsorted(recorded) if format == "times" else forms.columns(recorded)
+    data = forms.columns(record(row.history))
     with path.open("wb") as file:
         pickle.dump(data, file, protocol=5)
     return True

@@ -5,7 +5,6 @@ from typing import Any
 
 from splitbrain.checkers import porcupine
 from splitbrain.checkers.linearizability.engines.columns import CAS, NEVER, READ, WRITE, RegisterColumns
-from splitbrain.checkers.linearizability.engines.kernel import NO_RETURN_TIME
 from splitbrain.histories.history import History
 
 Check = Callable[[], bool | None]
@@ -48,8 +47,7 @@ def _operations(key: int, columns: RegisterColumns) -> Iterator[porcupine.Operat
     times = columns.times
     rows = zip(columns.kind, columns.a, columns.b, times.call, times.return_, strict=True)
     for number, (kind, a, b, begin, end) in enumerate(rows):
-        never = end in (NEVER, NO_RETURN_TIME)
-        yield porcupine.Operation((key << 32) + number, (key, kind, a, b), begin, None, None if never else end)
+        yield porcupine.Operation((key << 32) + number, (key, kind, a, b), begin, None, None if end == NEVER else end)
 
 
 def _partition(operations: Sequence[porcupine.Operation]) -> list[list[porcupine.Operation]]:

@@ -107,15 +107,6 @@ SERIES: Final = (
         10_000,
     ),
     Series(
-        "times",
-        "unique values, 10 clients",
-        "operations",
-        "times",
-        _lengths(UNIQUE, 10_000, 1_000_000),
-        10_000,
-        plotted=False,
-    ),
-    Series(
         "five-length",
         "five values with compare-and-set, 10 clients",
         "operations",

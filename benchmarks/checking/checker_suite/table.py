@@ -8,7 +8,6 @@ from .targets import Target
 
 MEASURED_STEPS = {
     "columns": "ranked columns to verdict, witness verified",
-    "times": "unsorted timestamps to verdict, witness verified",
     "history": "operations to verdict, with counterexample",
     "file": "file to verdict",
     "command": "the whole process of `splitbrain check`",

@@ -76,7 +76,6 @@ def _container(model: str) -> Iterator[Target]:
 
 TARGETS: Final = (
     _rate("unique values, ranked columns, witness verified", "length", 1_000_000, 5e6),
-    _rate("unique values, unsorted timestamps", "times", 1_000_000, 2e6),
     _seconds("unique values, 10M operations on one key", "length", 10_000_000, 8),
     _memory("  the whole process", "length", 10_000_000, 2_000),
     _ratio("  time per operation, 10M over 10k", ("length", 10_000_000, OURS), ("length", 10_000, OURS), 2, 1_000),

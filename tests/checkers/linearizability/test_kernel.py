@@ -118,34 +118,6 @@ def test_tightening_puts_the_only_writer_of_a_value_before_its_readers() -> None
     assert narrowed > 100
 
 
-def test_ranking_preserves_real_time_order() -> None:
-    choose = random.Random("rank")
-    for size in [*range(12), 300]:
-        for span in (3, 50, 10**15):
-            calls = array("q", [choose.randint(-span, span) for _ in range(size)])
-            ends = [call + choose.randint(0, span) for call in calls]
-            returns = array("q", [kernel.NO_RETURN_TIME if choose.random() < 0.2 else end for end in ends])
-            kind, a = array("B", [0]) * size, array("i", range(size))
-            columns = RegisterColumns(Times(calls, returns), kind, a, array("i", reversed(a)), size, 0)
-            found, order = kernel.ranked(columns)
-            assert list(order) == sorted(range(size), key=calls.__getitem__)
-            assert (found.a, found.b) == (order, array("i", [columns.b[each] for each in order]))
-            end = [found.times.return_[order.index(each)] for each in range(size)]
-            start = [found.times.call[order.index(each)] for each in range(size)]
-            positions = start + [each for each in end if each != NEVER]
-            assert sorted(positions) == list(range(len(positions)))
-            for each in range(size):
-                assert (end[each] == NEVER) == (returns[each] == kernel.NO_RETURN_TIME)
-                assert all((end[each] < start[other]) == (returns[each] < calls[other]) for other in range(size))
-
-
-def test_ranking_refuses_a_return_before_the_call() -> None:
-    times = Times(array("q", [5]), array("q", [4]))
-    columns = RegisterColumns(times, array("B", [0]), array("i", [0]), array("i", [0]), 1, 0)
-    with pytest.raises(ValueError, match="before its call"):
-        kernel.ranked(columns)
-
-
 def test_is_linearization_accepts_exactly_the_valid_orders() -> None:
     choose = random.Random("verify")
     seen = {True: 0, False: 0}
@@ -284,11 +256,9 @@ def test_each_kernel_function_respects_its_limits() -> None:
     stopped = kernel.zones(columns, late)
     assert stopped is not None
     assert (stopped.valid, stopped.reason) == (None, StopReason.TIME)
-    times = Times(array("q", columns.times.call), array("q", columns.times.return_))
     for part in (
         lambda: kernel.tightened(columns, late),
         lambda: kernel.is_linearization(columns, answer.order, late),
-        lambda: kernel.ranked(replace(columns, times=times), late),
     ):
         with pytest.raises(LimitReachedError):
             part()

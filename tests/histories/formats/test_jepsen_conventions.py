@@ -1,4 +1,4 @@
-"""The habits of Jepsen's tests, as they show in their histories, with and without native code."""
+"""The habits of Jepsen's tests, as they show in their histories, in the native and the general reader."""
 
 import json
 from collections.abc import Callable, Iterator
