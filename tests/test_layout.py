@@ -316,6 +316,14 @@ def test_every_lazy_import_of_our_own_code_resolves() -> None:
 
 
 @pytest.mark.slow
+def test_native_modules_are_imported_lazily() -> None:
+    """An SSH host gets only Python files, and imports the user's system with its workloads and checkers."""
+    imports_of_native = [(path, node) for path, node in import_statements() if "_native" in (node.module or "")]
+    assert imports_of_native
+    assert not [f"{path}:{node.lineno}" for path, node in imports_of_native if not node.is_lazy]
+
+
+@pytest.mark.slow
 def test_frozen_objects_are_never_mutated() -> None:
     """An object may complete itself while it is made. `vars()` is written to only where it belongs to foreign code."""
     of_foreign_code = (

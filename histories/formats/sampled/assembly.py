@@ -21,7 +21,6 @@ from msgspec.structs import replace
 
 from splitbrain.support.threads import reader_threads
 
-from ..._native import _reader
 from ...column_functions import (
     LESS,
     compare_columns,
@@ -49,6 +48,7 @@ from .scan import NeedsGeneralReaderError, Scan, require
 from .selection import Selection
 from .templates import fill_templates, templates_of
 from .timeline import Timeline, positions
+lazy from ..._native import _reader
 
 
 def assembled(mapping: FieldMapping, excerpt: Excerpt, timeline: Timeline, selection: Selection) -> History:

@@ -15,7 +15,6 @@ from msgspec.structs import replace
 
 from splitbrain.support.threads import reader_threads
 
-from ..._native import _reader
 from ...column_functions import (
     EQUAL,
     GREATER,
@@ -42,6 +41,7 @@ from .assembly import clients_of
 from .excerpt import Excerpt, records_of
 from .scan import NeedsGeneralReaderError, require, row_numbers
 from .timeline import Timeline, negated, require_moderate_times
+lazy from ..._native import _reader
 
 
 def with_inferred_rounding(builder: MappingBuilder, excerpt: Excerpt, timeline: Timeline) -> Timeline:

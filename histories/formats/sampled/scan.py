@@ -18,7 +18,6 @@ from typing import Any, Final
 
 from splitbrain.support.threads import reader_threads
 
-from ..._native import _reader
 from ...column_functions import distinct, filter_rows, group_equal_rows, rows_with, scatter, take_rows
 from ...value import to_value
 from ..detect import is_edn
@@ -29,6 +28,7 @@ from ..parsers.tables import cell_of
 from ..rows.lazy_values import LazyValues, mentions_transactions
 from ..rows.plain import decoded_values
 from ..vocabulary import is_blank
+lazy from ..._native import _reader
 
 ABSENT: Final = 0
 OBJECT: Final = 1

@@ -19,7 +19,6 @@ from typing import Any
 
 from msgspec import Struct
 
-from ..._native import _reader
 from ...column_functions import (
     GREATER,
     LESS,
@@ -40,6 +39,7 @@ from ..mapping.layout import JEPSEN_SLACK_DIVISOR
 from ..mapping.rounding import TIMES
 from ..vocabulary import CONNECT_ERROR, NEMESIS
 from .scan import ABSENT, NULL, NeedsGeneralReaderError, Scan, TimeType, require, row_numbers
+lazy from ..._native import _reader
 
 
 class Timeline(Struct, frozen=True):
