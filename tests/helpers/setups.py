@@ -2,8 +2,11 @@
 
 from unittest.mock import patch
 
+from msgspec.structs import replace
+
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.definition.test import Test
+from splitbrain.bench.pipeline.preparation import plan_of
 from splitbrain.bench.runner.prepared_run import PreparedRun
 from splitbrain.bench.runtimes.registry import kind_of
 from splitbrain.bench.setup.setup import setup_of
@@ -20,6 +23,11 @@ def prepared_run(test, faults=(), system=None, workload=None):
     deployment = system.deploy(test.servers, test.bug)
     plan = Plan(faults, Outline(test.time))
     return PreparedRun(test, system, system, workload, kind_of(system, test), deployment, plan)
+
+
+def plan_with_faults(test, *faults):
+    """The test's plan, with these faults instead of its own."""
+    return replace(plan_of(setup_of(test)), faults=faults)
 
 
 def setup_with(system, **fields):

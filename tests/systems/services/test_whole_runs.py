@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 import small_services
 from click.testing import CliRunner
+from setups import plan_with_faults
 
 from splitbrain import ContractError, Fault, Request, RunResult, Test, UsageError, run, service
 from splitbrain.bench.cli import replay
@@ -73,7 +74,10 @@ def test_a_trace_counts_time_from_readiness_and_omits_asyncio_variables(tmp_path
     requests = (Request("write", "x", 1, at=0), Request("read", "x", at="2s", new_client=True))
     test = Test(system="small_services:late", seed=1, schedule=(kill,), requests=requests, clients=1, time="3s")
     record = run(
-        test, tmp_path, recording=Recording((kill,), "", annotations=Annotations(minimal=True)), trials=False
+        test,
+        tmp_path,
+        recording=Recording(plan_with_faults(test, kill), "", annotations=Annotations(minimal=True)),
+        trials=False,
     ).record
     assert record.story is not None
     assert record.started_at >= 10**9
@@ -119,14 +123,16 @@ def test_native_randomness_is_found_in_the_libraries_of_a_library() -> None:
 
 
 @pytest.mark.slow
-def test_a_replay_says_that_the_simulation_was_corrected(tmp_path: Path) -> None:
+def test_a_replay_says_that_another_release_recorded_the_run(tmp_path: Path) -> None:
     run_service("correct", tmp_path / "old", task_order="fixed")
     file = tmp_path / "old" / "test.json"
     recorded = json.loads(file.read_text())
-    del recorded["provenance"]["kernel"], recorded["test"]["task_order"]
+    del recorded["test"]["task_order"]
+    recorded["provenance"] |= {"splitbrain": "0.13.0", "kernel": 3}
     file.write_text(json.dumps(recorded))
     output = CliRunner().invoke(replay.command, [str(file.parent), "--runs-dir", str(tmp_path)]).output
-    assert "The simulation was corrected after this run was recorded" in output
+    assert "recorded with different code" in output
+    assert "0.13.0" in output
 
 
 @pytest.mark.parametrize(("wrong", "hint"), [({"ready": print}, "async def"), ({"packages": "a-b"}, "no top-level")])

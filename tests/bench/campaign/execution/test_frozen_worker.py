@@ -104,7 +104,7 @@ def cluster(job, monkeypatch):
     """A `Cluster` without Dask. Its pings stay pending until the test completes them."""
     client = Mock(status="running", nthreads=lambda **_: {}, submit=lambda *_, **__: Mock())
     monkeypatch.setattr(dask_pool, "connect", lambda _: client)
-    monkeypatch.setattr(dask_pool, "setup_of", lambda *_: None)
+    monkeypatch.setattr(dask_pool, "worker_setup", lambda *_: None)
     monkeypatch.setattr(dask_pool, "start_call", lambda *_: Future())
     monkeypatch.setattr(dask_pool, "PING_INTERVAL_SECONDS", -1)
     return dask_pool.Cluster("scheduler", Mock(), [job], bundle_of([job.test]), 0)

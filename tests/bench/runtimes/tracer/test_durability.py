@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 from msgspec.structs import replace
+from setups import plan_with_faults
 from traced import PROGRAMS, needs_tracer
 
 from splitbrain import Fault, RunResult, Test, Trigger, run
@@ -161,7 +162,7 @@ def test_a_warning_names_the_files_that_a_power_failure_cannot_test(variant: str
 def test_torn_writes_happen_or_their_absence_is_reported(mode: str, says: str) -> None:
     torn = Fault(family="disk.torn", on="n1", at="500ms", lasts="100ms")
     swarm = Test("variants:plain", mode=mode, seed=1, time="1s", rate=50, beyond_tolerance=True)
-    [effect] = run(swarm, recording=Recording((replace(torn, unit=0),), "")).record.effects
+    [effect] = run(swarm, recording=Recording(plan_with_faults(swarm, replace(torn, unit=0)), "")).record.effects
     assert says in effect.detail + effect.downgraded
 
 
@@ -211,7 +212,7 @@ def test_a_replay_blocks_the_writes_of_a_kill_that_was_called_off(tmp_path: Path
     kill = Fault(unit=0, family="kill", on="n1", at="100ms", lasts="10ms")
     at = Trigger(moment="writes", type="other", after="500ms", wait="2s")
     too_late = Fault(unit=1, family="kill", on="n1", at=at, lasts="10ms", by="1500ms")
-    first = run(test, tmp_path / "run", recording=Recording((kill, too_late), ""))
+    first = run(test, tmp_path / "run", recording=Recording(plan_with_faults(test, kill, too_late), ""))
     again = run(test, recording=Recording(read_plan(first.directory), ""))
     assert first.record.faults_begun == 1
     assert again.record.event_log == first.record.event_log
