@@ -5,7 +5,6 @@ A monitor is a fold over the servers' events: `observe(state, event, node, name)
 
 from collections.abc import Callable, Sequence
 from copy import deepcopy
-from functools import cached_property
 
 from splitbrain.errors import ContractError
 from splitbrain.systems.system import Broken, Monitor
@@ -38,18 +37,19 @@ class Monitors:
     @property
     def evaluated(self) -> tuple[str, ...]:
         """The names of the monitors that have observed an event."""
-        return tuple(watch.name for watch in self._all if "observe" in vars(watch))
+        return tuple(watch.name for watch in self._all if watch.has_observed)
 
     def notify(self, watches: Sequence[_Watch], host: Host, event: object) -> None:
         """Pass a running server to the `watches` of this event's type."""
         node = host.parts[""].instance  # the node itself, not a nested one
         name = host.name
         for watch in watches:
-            state = watch.state
+            state, observe = watch.state, watch.observe
+            watch.has_observed = True
             try:
-                new = watch.observe(state, event, node, name)
+                new = observe(state, event, node, name)
             except Exception as error:
-                raise self._failed(host, watch.observe, error) from error
+                raise self._failed(host, observe, error) from error
             if new is not state:
                 self._update(watch, new, name)
 
@@ -69,12 +69,8 @@ class _Watch:
         self.name = monitor.name
         self.events = monitor.events
         self.state = copy_initial_state(monitor.initial)
-        self._monitor = monitor
-
-    @cached_property
-    def observe(self) -> Callable[..., object]:
-        """The first event puts this into the instance's dictionary, which records it at no cost for later events."""
-        return self._monitor.observe
+        self.observe = monitor.observe
+        self.has_observed = False
 
 
 def copy_initial_state(initial: object) -> object:

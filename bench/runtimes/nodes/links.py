@@ -196,12 +196,12 @@ class Link:
                 continue
             effect.count += 1
             self.affected.append((unit, name, parcel[3]))
-            delay_fraction = chance(key, n, root, unit, 1)  # The final 1 selects a second, independent draw.
             if fault.family == "messages.loss":
                 return "drop"
             if fault.family == "messages.hold":
                 self.held.setdefault(unit, []).append(parcel)
                 return "hold"
+            delay_fraction = chance(key, n, root, unit, 1)  # The final 1 selects a second, independent draw.
             if fault.family == "messages.delay":
                 extra_delay += int(delay_fraction * fault.delay)
             elif fault.family == "messages.duplicate":
