@@ -73,6 +73,13 @@ def test_a_bundled_system_is_edited_by_a_commit_of_the_same_release(system, chan
     assert changed(made, now=replace(made.before, **changes)).is_edited == is_edited
 
 
+@pytest.mark.parametrize("is_newer", [False, True])
+def test_a_divergence_is_expected_with_a_newer_tracer(is_newer):
+    made = replay(result_of(TEST), result_of(TEST))
+    made = changed(made, now=replace(made.before, kernel=made.before.kernel + is_newer))
+    assert ("The simulation was corrected" in replay_outcome._divergence(made)) == is_newer
+
+
 def test_another_option_is_an_edit():
     assert replay(result_of(TEST, facts=(("bug", "planted"),)), result_of(TEST, facts=())).is_edited
 
