@@ -10,7 +10,7 @@ from splitbrain.reports.formatting.text import pluralize
 from splitbrain.reports.model.origin import CRASH, Origin
 from splitbrain.support.units import SECOND, seconds_of
 from splitbrain.systems.database import Adapter, Site
-from splitbrain.systems.groups import defines, reports_roles
+from splitbrain.systems.groups import adapter_of, defines, reports_roles
 from splitbrain.systems.set_up_secrets import Secrets
 
 from ..crashes.crash import CrashError
@@ -148,7 +148,8 @@ class ClusterStartup:
         for before, server in pairwise(self._servers.values()):
             begins_group = bool(self._database.groups) and server.site.group != before.site.group
             # `waits`: a group waits for the previous group. `one_by_one`: its servers wait for each other.
-            begins_batch = server.group.waits if begins_group else server.group.one_by_one
+            one_by_one = server.group.one_by_one or adapter_of(self._database, server.site)[0]._starts_one_by_one
+            begins_batch = server.group.waits if begins_group else one_by_one
             if begins_batch:
                 batches.append([])
             batches[-1].append(server.name)

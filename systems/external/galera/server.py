@@ -38,6 +38,8 @@ class Galera(Adapter):
 
     ports = (PORT, REPLICATION_PORT)
     unprivileged = True
+    # A node that joins during a state transfer can cost the donor its primary view, and the donor never recovers.
+    _starts_one_by_one = True
     programs = {
         "mariadbd": Program(install=INSTALL, places=("/usr/sbin/mariadbd",)),
         "mariadb-install-db": Program(install=INSTALL, version=()),
