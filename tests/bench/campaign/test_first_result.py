@@ -85,6 +85,7 @@ def test_a_passing_short_run_cannot_stand_in_for_its_job():
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_failures_are_reported_at_once_and_localized_after_the_tests(cli, started):
     result = cli(f"{CAMPAIGN} --seeds 2 --keep 0 --shrink --shrink-time 1ms", expect=1)
     assert [(job.number, job.diagnoses) for job in started[:3]] == [(0, False), (1, False), (0, True)]

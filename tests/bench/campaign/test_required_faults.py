@@ -60,6 +60,7 @@ def test_each_bug_has_its_groups_until_its_own_fix(night):
     assert set(night("none", seed=200, expect=0)["counts"]) == {"gone"}
 
 
+@pytest.mark.long
 def test_a_fix_is_reported_although_another_bug_needs_the_same_faults(night):
     (group,) = night("twice", seeds=4)["causes"]
     assert bugs_of(group) == {"twice"}

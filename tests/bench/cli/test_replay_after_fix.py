@@ -98,6 +98,7 @@ def test_a_fix_may_block_the_only_request(cli):
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_bug_that_other_timing_hides_is_found_in_a_variant(cli):
     """The seed decides whether s1 is the primary, whose reply then precedes the lost message."""
     kill = Fault(family="kill", on="s1", at="550ms", lasts="800ms")
@@ -173,6 +174,7 @@ def test_a_system_without_a_liveness_bound_may_lose_a_request_after_the_faults(l
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_request_for_any_client_counts_as_served():
     result = run("primary_backup", seed=1, faults="none", requests=[Request("write", "x", 1)])
     assert assess(result).status == "passed"

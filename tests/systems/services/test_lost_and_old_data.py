@@ -29,6 +29,7 @@ def first_connection(log):
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_data_in_a_partition_is_lost_with_a_reset_or_arrives_whole(tmp_path):
     outcomes = {first_connection(printed(tmp_path, "s2", [CUT, KILL], seed)) for seed in range(8)}
     assert outcomes == {(5, "reset"), (10, "end of file")}
@@ -39,6 +40,7 @@ def test_a_kill_without_a_partition_loses_no_data(tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_old_messages_repeat_datagrams_and_never_the_data_of_a_connection(tmp_path):
     old = [Fault(family="old-messages", at=0, lasts="9s", rate=1)]
     echoes = [line.split()[-1] for line in printed(tmp_path / "a", "s1", old).splitlines() if "echo" in line]

@@ -87,6 +87,7 @@ def test_a_membership_change_never_overlaps_an_operation_with_a_second_server(re
     assert [effect.family for effect in effects if not effect.count] == [refused]
 
 
+@pytest.mark.long
 def test_a_walk_with_membership_changes_repeats_exactly():
     plan = walk("remove leader, serve", "heal, rest, serve")
     result = run_store("with_members", clients=9, plan=plan, time="30s")
