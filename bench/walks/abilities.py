@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from typing import Final, Literal
 
 from splitbrain.nemesis.family import FAMILIES, PACKETS
+from splitbrain.nemesis.schedule_file import is_schedule_file
 from splitbrain.nemesis.selection import allowed, demanded, is_swarm, parse, tolerates
 from splitbrain.systems.traits import clients_choose_server, retries_requests
 
@@ -55,6 +56,8 @@ def abilities_of(setup: Setup, without: Collection[str] = ()) -> Mapping[str, Ab
 def _selected_families(setup: Setup) -> set[str]:
     """Return the fault types that the test selects for a walk."""
     faults, model = setup.test.faults, setup.fault_model
+    if is_schedule_file(faults):  # The file lists every fault, so a walk may add none.
+        return set()
     selected = set(parse(faults, model))
     if is_swarm(faults):  # The test has the default `--faults`.
         selected.update(("kill", "pause", "power"))

@@ -2,7 +2,7 @@
 
 import pytest
 
-from splitbrain import Test, UsageError
+from splitbrain import Fault, Test, UsageError
 from splitbrain.bench.runtimes.arch.decoder import decoder
 from splitbrain.bench.search.disabled_strategies import disabled_strategy_notes
 from splitbrain.bench.search.scheduler import kinds_of
@@ -22,6 +22,11 @@ ALL = "walks, crash-point injection and thread suspension"
         (STORE, {"time": "1s", "upgrade": "/bin/sh:/bin/sh"}, []),
         (STORE, {"servers": 2, "rate": 5}, []),
         (STORE, {"faults": "none"}, [f"--faults disables {ALL}"]),
+        (
+            STORE,
+            {"faults": "kill.json", "schedule": [Fault(family="kill", at=0, lasts="1s")]},
+            [f"--faults disables {ALL}"],
+        ),
         (STORE, {"beyond_tolerance": True}, [f"--beyond-tolerance disables {ALL}"]),
         (STORE, {"mode": "real", "network": "loopback"}, [f"real mode disables {ALL}"]),
     ],
