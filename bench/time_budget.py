@@ -14,7 +14,18 @@ from .runner.progress import Progress
 
 CHECK_INTERVAL_SECONDS: Final = 0.25
 """The interval between checks of a rerun's CPU time, in seconds."""
-STOPPABLE_PHASES: Final = ("starting", "warm-up", "faults", "healing", "probes", "away", "final", "writes", "checking")
+STOPPABLE_PHASES: Final = (
+    "starting",
+    "warm-up",
+    "faults",
+    "healing",
+    "probes",
+    "compare",
+    "away",
+    "final",
+    "writes",
+    "checking",
+)
 """The phases in which a rerun may be stopped. After them it may have a verdict, which must not be lost."""
 
 

@@ -72,7 +72,7 @@ def _event_errors(fault: Fault) -> Iterator[str]:
     """Check that this type of fault can begin and end at its trigger events."""
     extra_events = type_of(fault.family).extra_events
     if fault.after_heal and "served" not in extra_events:
-        yield "only a kill or a pause can wait for the moment `served`"
+        yield "only a kill, pause, partition or power failure can wait for the moment `served`"
     if fault.in_first_start and not ("first_start" in extra_events and fault.on == "trigger"):
         yield 'only a kill with "on": "trigger" can wait for the moment `first_start`'
     if fault.until_served and not fault.after_heal:

@@ -89,12 +89,6 @@ def serves_during_faults(model: FaultModel) -> bool:
     return not model.application
 
 
-def promises_progress(system: System) -> bool:
-    """Whether outages have time limits. A course's deadlines are its own, and a running cluster's state is unknown."""
-    model = system.fault_model
-    return model.liveness is not None and not model.application and system.lab is None and system.cluster is None
-
-
 def servers_are_replicas(model: FaultModel) -> bool:
     """Whether a client can read the same data from each server."""
     return not model.application

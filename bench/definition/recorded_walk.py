@@ -19,14 +19,14 @@ class WalkRecord(Struct, frozen=True):
     """A walk's faults and requests. Times are nanoseconds on the runtime's clock, except those of the requests.
 
     Attributes:
-        closing: The requests of the recovery. If there are none, it was the usual one, which a recording cannot list.
+        is_recordable: Whether a test with these faults and requests would have the same ending.
         ended_at: The end of fault injection, if the run reached it.
         pairs: For each fault, by id, the name of its moment and its move.
     """
 
     faults: tuple[Fault, ...]
     requests: Requests
-    closing: Requests
+    is_recordable: bool
     ended_at: int | None
     step_starts: tuple[int, ...]
     pairs: Mapping[int, str]
@@ -47,7 +47,7 @@ def recording_of(test: Test, walk: WalkRecord, steps: tuple[WalkStep, ...], star
     longest_wait = max((request.timeout or test.timeout for request in requests), default=0)
     faults = (*test.plan.faults, *(recorded(fault) for fault in walk.faults if fault.begins <= end))
     hint = steps[: sum(start <= end for start in walk.step_starts)]
-    return with_walk(test, Plan(faults, Outline(time), hint=hint), (*requests, *walk.closing))
+    return with_walk(test, Plan(faults, Outline(time), hint=hint), tuple(requests))
 
 
 def with_walk(test: Test, plan: Plan, requests: Requests) -> Test:

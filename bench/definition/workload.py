@@ -137,4 +137,8 @@ def _is_read(model: Model, op: Invocation) -> bool:
 
 def key_names(test: Test) -> tuple[str, ...]:
     """The keys of a test: x, y, z, then k3, k4, …"""
-    return tuple("xyz"[index] if index < 3 else f"k{index}" for index in range(test.keys))
+    return tuple(map(key_name, range(test.keys)))
+
+
+def key_name(index: int) -> str:
+    return "xyz"[index] if index < 3 else f"k{index}"

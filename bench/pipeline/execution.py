@@ -18,8 +18,6 @@ from splitbrain.support.interrupts import INTERRUPTS
 from ..checking.runs.failed_programs import with_failed_programs
 from ..checking.runs.finished_run import FinishedRun, RunnerSummary
 from ..checking.runs.live_check import LiveChecker
-from ..checking.runs.outages import missed_progress, with_suspect
-from ..checking.runs.run_metrics import RunMetrics
 from ..definition.catalogue import TESTS, has_bundled_client
 from ..definition.recorded_walk import WalkRecord
 from ..diagnosis.servers import with_contacts
@@ -51,6 +49,7 @@ class Timing:
         aimed_at: The servers that each fault targeted, by unit.
         pauses: The pause of each slow transaction, by operation.
         walk: What a walk has done.
+        closing_faults: The faults of the ending.
         first_start: The time that the servers needed for their first start.
     """
 
@@ -65,6 +64,7 @@ class Timing:
     affected_messages: Sequence[AffectedMessage] = ()
     pauses: Mapping[int, int] = field(default_factory=dict)
     walk: WalkRecord | None = None
+    closing_faults: tuple[Fault, ...] = ()
     first_start: int = 0
 
     def lasted(self, effect: Effect, end: int) -> int:
@@ -135,9 +135,10 @@ def execute_test(
         recorded = runtime.record()
         # `spans` are the operations' times as the clients measured them, which are tighter than the runner's.
         history = History.from_events(narrowed(events.events, recorded.spans))
-        summary = replace_data(
-            runner.summary, findings=(*runner.summary.findings, *recorded.findings, *ending.findings)
-        )
+        summary = runner.summary
+        summary = replace_data(summary, findings=(*summary.findings, *recorded.findings, *ending.findings))
+        if recorded.unfinished_operation and not summary.liveness.is_violated:
+            summary = replace_data(summary, liveness=recorded.unfinished_operation)
         reported_faults, chosen_faults = _faults_of(prepared, summary, bool(ending.interrupted))
         if recorded.servers is not None:
             servers = msgspec.structs.replace(recorded.servers, groups=dict(prepared.groups))
@@ -147,28 +148,12 @@ def execute_test(
         finished = FinishedRun(history, summary, reported_faults, recorded, ending.interrupted, ending.is_overloaded)
         if test.workload == TESTS:  # The operations are an application's own test programs.
             finished = with_failed_programs(finished)
-        finished = _with_missed_progress(finished, prepared)
         timing = _timing_of(finished, events.events, chosen_faults, runtime.first_start)
         warnings = (
             *warnings_of(test, system, finished, live_checker, has_monitors),
             *lints(history, trust_outcomes=has_bundled_client(test.system, system), paused=timing.pauses),
         )
     return ExecutedRun(finished, events.events, warnings, live_checker, timing)
-
-
-def _with_missed_progress(finished: FinishedRun, prepared: PreparedRun) -> FinishedRun:
-    """Add the liveness violations that the recovery does not check, unless it has found one."""
-    summary = finished.summary
-    if summary.healed_at is None:
-        return finished
-    run = RunMetrics(prepared, finished)
-    liveness = summary.liveness
-    if not liveness.is_violated:
-        contacts = prepared.contacts if prepared.system.database else ()
-        liveness = missed_progress(run, contacts) or finished.runtime.unfinished_operation or liveness
-    elif absences := [each for each in run.after_heal if (each.started or 0) <= (liveness.since or 0)]:
-        liveness = with_suspect(liveness, run, absences[-1].targets)
-    return replace_data(finished, summary=replace_data(summary, liveness=liveness))
 
 
 def _timing_of(
@@ -190,6 +175,7 @@ def _timing_of(
         affected_messages=finished.runtime.affected_messages,
         pauses={event.operation: event.pause for event in events if isinstance(event, SlowInvocation)},
         walk=summary.walk,
+        closing_faults=tuple(unit.fault for unit in summary.units if unit.fault.after_heal),
         first_start=first_start,
     )
 
@@ -201,13 +187,16 @@ def _faults_of(
     plan = prepared.plan
     started = tuple(unit.fault for unit in summary.units)
     planned_units = {fault.unit for fault in plan.faults}
-    # Thread suspensions are chosen during the run, so they are the started faults that the plan lacks.
-    stalls = tuple(fault for fault in started if fault.unit not in planned_units) if plan.stalls else ()
+    # Thread suspensions and the faults of the ending are chosen during the run, so the plan lacks them.
+    unplanned = tuple(fault for fault in started if fault.unit not in planned_units)
     if plan.chooses_faults:  # crash-point injection or a walk
-        return started + stalls, started
-    reported = started if prepared.workload.script else _reached_faults(prepared, summary, interrupted)
+        return started, tuple(fault for fault in started if not fault.after_heal)
+    stalls = tuple(fault for fault in unplanned if not fault.after_heal) if plan.stalls else ()
     chosen = plan.faults + stalls if stalls else ()
-    return reported + stalls, chosen
+    if prepared.workload.script:
+        return started, chosen
+    closing = tuple(fault for fault in unplanned if fault.after_heal)
+    return _reached_faults(prepared, summary, interrupted) + stalls + closing, chosen
 
 
 def _reached_faults(prepared: PreparedRun, summary: RunnerSummary, interrupted: bool) -> tuple[Fault, ...]:

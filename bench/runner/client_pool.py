@@ -8,7 +8,7 @@ change it: `clients.timeout` shortens it, and takes precedence over `patient-cli
 (`ExtendedTimeouts`).
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 
 from msgspec import Struct
 from msgspec.structs import asdict, replace
@@ -25,7 +25,6 @@ from splitbrain.systems.system import System
 
 from ..checking.runs.live_check import LiveChecker
 from ..definition.generators import (
-    Generator,
     Request,
     Update,
 )
@@ -45,18 +44,18 @@ from .recovery.recovery import Recovery
 
 
 class OpenOperation(Struct, frozen=True):
-    """An invoked operation without a completion. `generator` requested it, and is notified when it completes."""
+    """An invoked operation without a completion. The generator of its `phase` is notified when it completes."""
 
     thread: int
     op: Invocation
     deadline: int
-    generator: Generator
+    phase: Phase
 
 
 class ClientPool:
     """Writes operations to `journal`, and appends the actions for the runtime to `outbox`.
 
-    `phases` is a live view of the runner's remaining phases. `faults` and `recovery` are notified of outcomes.
+    `faults` and `recovery` are notified of the operations.
     """
 
     def __init__(
@@ -68,7 +67,6 @@ class ClientPool:
         *,
         outbox: list[Action],
         extended_timeouts: ExtendedTimeouts,
-        phases: Sequence[Phase],
         faults: FaultPhase,
         recovery: Recovery,
     ) -> None:
@@ -95,7 +93,6 @@ class ClientPool:
         self._journal = journal
         self._outbox = outbox
         self._extended_timeouts = extended_timeouts
-        self._phases = phases
         self._faults = faults
         self._recovery = recovery
 
@@ -127,7 +124,7 @@ class ClientPool:
         if request.pause and phase.name == PhaseName.FAULTS:
             op = with_pause(op, length_of("pause", request.pause))
             deadline += op.pause
-        pending = self.open[op.operation] = OpenOperation(thread, op, deadline, phase.generator)
+        pending = self.open[op.operation] = OpenOperation(thread, op, deadline, phase)
         if (deadline := self._deadline(pending)) < self.next_deadline:
             self.next_deadline = deadline
         try:
@@ -135,6 +132,7 @@ class ClientPool:
         except HistoryError as problem:
             raise ContractError(f"workload {self._workload_name} asked for {op.f}: {problem}") from None
         self._outbox.append(Invoke(thread, DirectInvocation(**asdict(op)) if request.direct and not op.pause else op))
+        self._faults.invoked(thread, op)
         self.call_workload(phase.generator.update, Update(thread, op))
 
     def respond(self, response: Completed, now: int) -> None:
@@ -215,17 +213,16 @@ class ClientPool:
         except HistoryError as problem:
             raise _malformed_response(pending.op, problem) from None
         self._recovery.completed(pending.thread, pending.op, completion)
-        if outcome == "ok":
-            self._faults.succeeded()
-        elif error:
+        self._faults.completed(pending.thread, pending.op, completion)
+        if outcome != "ok" and error:
             self.last_error = error
-        abandons_session = outcome == "fail" and self._phases and self._phases[0].renews_sessions()
+        abandons_session = outcome == "fail" and pending.phase.renews_sessions()
         if outcome == "info" or abandons_session:
             # The operation may still take effect (or its session is abandoned):
             # neither its process nor its client may be used again.
             self.renew(pending.thread)
         self.free_threads.append(pending.thread)
-        self.call_workload(pending.generator.update, Update(pending.thread, pending.op, completion))
+        self.call_workload(pending.phase.generator.update, Update(pending.thread, pending.op, completion))
 
     def _record(self, event: Invocation | Completion) -> None:
         self._journal.write(event)

@@ -7,7 +7,7 @@ an `Undo` with the fault's id (`fault.unit`). Three kinds of faults differ:
 - If `at` is a trigger event, the fault is *armed*, and the runtime starts it when the event occurs.
 - An *outage* lasts until a failover, and pauses the schedule's clock (controllers/plan_clock.py). The controller starts
   it, and the faults that it triggers (`in_outage`).
-- An `after_heal` fault belongs to the liveness check (recovery.py).
+- An `after_heal` fault belongs to the ending (recovery/recovery.py).
 """
 
 import heapq
@@ -15,14 +15,14 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
+from splitbrain.histories.event import Completion, Invocation
 from splitbrain.nemesis.fault import Fault, Unit
 from splitbrain.nemesis.injection.thread_suspender import ThreadSuspender, planned_sites
 from splitbrain.nemesis.pacing import FaultPacer
 from splitbrain.nemesis.plan import Plan
 from splitbrain.nemesis.planning.outages import OUTAGE_LIMIT_FACTOR
 from splitbrain.systems.random_streams import stream
-from splitbrain.systems.system import DEFAULT_LIVENESS_NS, System
-from splitbrain.systems.traits import has_verified_declaration, serves_during_faults
+from splitbrain.systems.traits import has_verified_declaration
 
 from ..definition.catalogue import is_users
 from ..definition.generators import Generator, Limit, Stagger, TimeLimit, Timetable
@@ -40,7 +40,8 @@ from .requests.pending_reads import PendingReads
 from .requests.read_only import OnlyReads, reads_of
 from .requests.scenario import Rounds, plain_writes
 from .requests.suspension import WhileSuspending
-from .startup.startup_wait import StartupRequests, StartupWait
+from .watch.progress_watch import ProgressWatch
+from .watch.service_wait import RequestsWhileWaiting, ServiceWait
 
 
 def build_fault_phase(prepared: PreparedRun, calls: Calls) -> tuple[FaultPhase, Generator]:
@@ -61,17 +62,21 @@ def build_fault_phase(prepared: PreparedRun, calls: Calls) -> tuple[FaultPhase, 
     if prepared.is_traced:
         observers.append(TrackCrashPoints(steering.selector if steering else None, suspender))
 
+    watch = ProgressWatch(prepared)
+
     # Case 1: a search strategy chooses the faults and the requests during the run.
     if steering is not None:
         if steering.moments is not None:
             observers.append(WatchMoments(steering.moments))
-        phase = FaultPhase(plan, steering.controller, PlanClock(outages, None), observers, guard)
+        wait = ServiceWait(prepared, watch, None)
+        phase = FaultPhase(plan, steering.controller, PlanClock(outages, None), watch, wait, observers, guard)
         return phase, steering.controller if guard is None else GuardReads(guard, steering.controller)
 
     # Case 2: scenarios. No timed faults have to wait, so the schedule clock never pauses.
     if outline.scenarios:
         controller = _scenario_controller(prepared, calls)
-        return FaultPhase(plan, controller, PlanClock(outages, None)), Limit(test.operations, controller)
+        phase = FaultPhase(plan, controller, PlanClock(outages, None), watch, ServiceWait(prepared, watch, None))
+        return phase, Limit(test.operations, controller)
 
     # Case 3: the faults follow the schedule, and the clients follow the workload.
     requests = calls.faults
@@ -90,30 +95,20 @@ def build_fault_phase(prepared: PreparedRun, calls: Calls) -> tuple[FaultPhase, 
     needs_pacer = real_time and not test.schedule and not system.fault_model.interval
     length = int(workload.lasts(test) * outline.stretch)
     pacer = FaultPacer(length, pace) if needs_pacer else None
-    startup = _startup_wait(test, system, length, real_time=real_time)
-    # The user's schedule keeps its times.
-    clock = PlanClock(outages, pacer, None if test.schedule else startup)
-    phase = FaultPhase(plan, outages, clock, observers, guard, startup)
+    has_fixed_length = test.requests or (real_time and not test.open_ended)
+    wait = ServiceWait(prepared, watch, None if has_fixed_length else length)
+    clock = PlanClock(outages, pacer, wait if wait.holds_faults else None)
+    phase = FaultPhase(plan, outages, clock, watch, wait, observers, guard)
 
     def waited() -> int:
-        return 0 if startup is None else startup.total
+        return 0 if has_fixed_length else wait.total
 
     # An explicit number of operations (`is_counted`) or an outage can extend the phase, so its end is not fixed.
     if test.is_counted or any(fault.outage for fault in plan.faults):
         requests = OutageRequests(outages, requests, waited)
     else:
         requests = TimeLimit(outline.time, requests, waited)
-    return phase, requests if startup is None else StartupRequests(startup, requests, calls.faults)
-
-
-def _startup_wait(test: Test, system: System, length: int, *, real_time: bool) -> StartupWait | None:
-    """Return None if the run never waits: its requests are fixed, the user limits its real time, or it need not."""
-    model = system.fault_model
-    is_fixed = test.requests or (real_time and not test.open_ended)
-    if is_fixed or not serves_during_faults(model):
-        return None
-    limit = model.liveness or DEFAULT_LIVENESS_NS
-    return StartupWait(test.servers, length, model.failover, limit)
+    return phase, requests if has_fixed_length else RequestsWhileWaiting(wait, requests, calls.faults)
 
 
 def _paced(requests: Generator, test: Test, workload: Workload, calls: Calls, pace: int) -> Generator:
@@ -195,7 +190,6 @@ class FaultPhase:
         "_guard",
         "_initial_actions",
         "_is_healed",
-        "_startup",
         "_stops",
         "_unreached",
         "clock",
@@ -204,6 +198,8 @@ class FaultPhase:
         "stable_since",
         "timeouts",
         "units",
+        "wait",
+        "watch",
     )
 
     def __init__(
@@ -211,11 +207,13 @@ class FaultPhase:
         plan: Plan,
         controller: FaultController,
         clock: PlanClock,
+        watch: ProgressWatch,
+        wait: ServiceWait,
         initial_actions: Sequence[Action] = (),
         guard: KeyGuard | None = None,
-        startup: StartupWait | None = None,
     ) -> None:
-        self._startup = startup
+        self.watch = watch
+        self.wait = wait
         self._guard = guard
         self._initial_actions = list(initial_actions)
         self.controller = controller
@@ -246,52 +244,47 @@ class FaultPhase:
         """Make `now` time 0 of the schedule."""
         self.clock.begin(now)
         self.controller.begin(now)
-
-    def expect_startup(self, now: int, first_start: int) -> None:
-        if self._startup is not None:
-            self._startup.begin(now, first_start)
+        self.watch.begin(now)
+        self.wait.begin(now)
 
     def advance(self, now: int) -> None:
         self.clock.advance(now)
-        if self._startup is not None:
-            self._startup.advance(now)
+        self.wait.advance(now)
 
-    def wake(self, now: int) -> int:
+    def wake(self, now: int, *, is_probing: bool) -> int:
         """When to call `next` again at the latest, or NEVER."""
-        wake = self._stops[0].time if self._stops else NEVER
+        wake = min(self._stops[0].time if self._stops else NEVER, self.wait.wake)
         if self._due and not self.clock.is_paused:
             wake = min(wake, self.clock.to_runtime(self._due[0].time))
         if self._added:
             wake = min(wake, self._added[0].time)
         if self._stops or self._armed:
             wake = min(wake, self.clock.limit)
-        if self._startup is not None and (due := self._startup.wake) is not None:
-            wake = min(wake, due)
-        return self.controller.wake(now, wake)
-
-    @property
-    def slow_starts(self) -> tuple[tuple[int, int], ...]:
-        return () if self._startup is None else tuple(self._startup.slow_starts)
+        return wake if is_probing or self._holds_controller else self.controller.wake(now, wake)
 
     @property
     def unreached_faults(self) -> frozenset[int]:
         """The ids of the faults that the run did not reach, or whose trigger never fired."""
         return frozenset({*self._unreached, *self._not_due_yet()} - self.units.keys())
 
-    def next(self, now: int) -> list[Action]:
-        """The actions that are due."""
-        if self._startup is None:
-            return self._due_actions(now)
-        self._startup.decide()
-        actions = self._due_actions(now)
+    def next(self, now: int, *, is_probing: bool) -> list[Action]:
+        """The actions that are due. While the runner `is_probing`, the controller has no clients, and must wait."""
+        is_due = self._due and self._due[0].time <= self.clock.time and not self.clock.is_paused
+        self.wait.decide(self._due[0].fault if is_due and self.wait.holds_faults else None)
+        actions = [] if is_probing or self._holds_controller else self.controller.actions(now)
+        actions = self._with_due_actions(actions, now)
         for action in actions:
-            if isinstance(action, Undo):  # The runtime confirms the end of a kill only once its servers are ready.
-                self._startup.fault_ended(action.unit)
+            if isinstance(action, Undo):  # The runtime may confirm the end of a kill only once its servers are ready.
+                self.watch.fault_is_ending(action.unit)
+                self.wait.fault_is_ending(action.unit)
         return actions
 
-    def _due_actions(self, now: int) -> list[Action]:
+    @property
+    def _holds_controller(self) -> bool:
+        return self.wait.since is not None and self.wait.holds_faults
+
+    def _with_due_actions(self, actions: list[Action], now: int) -> list[Action]:
         clock = self.clock
-        actions = self.controller.actions(now)
         if self._initial_actions:
             actions, self._initial_actions = self._initial_actions + actions, []
 
@@ -321,12 +314,12 @@ class FaultPhase:
         self.due_at.setdefault(fault.unit, fault.begins)  # A controller's own fault has a time on the runtime's clock.
         self._armed.pop(fault.unit, None)
         self.stable_since = now
+        self.watch.fault_began(unit, now)
         if fault.after_heal:
             return []  # It ends with its phase.
         if self._guard is not None and fault.family != "stall":  # a thread suspension
             self._guard.began(unit)
-        if self._startup is not None:
-            self._startup.fault_began(unit)
+        self.wait.fault_began(unit)
         # `patient-clients` has its own rules (patient_clients.py).
         if fault.timeout and fault.family != "patient-clients":
             self.timeouts[fault.unit] = fault.timeout
@@ -343,21 +336,24 @@ class FaultPhase:
         self.controller.ended(unit, now)
         if self._guard is not None:
             self._guard.ended(unit, now)
-        if self._startup is not None:
-            self._startup.fault_ended(unit)
+        self.watch.fault_ended(unit)
+        self.wait.fault_is_ending(unit)
 
-    def succeeded(self) -> None:
-        """An operation has succeeded."""
-        if self._startup is not None:
-            self._startup.succeeded()
-        self.clock.succeeded(self._due[0].time if self._due else None)
+    def invoked(self, thread: int, op: Invocation) -> None:
+        self.watch.invoked(op)
+        self.wait.invoked(thread, op)
+
+    def completed(self, thread: int, op: Invocation, completion: Completion) -> None:
+        self.watch.completed(op, completion)
+        self.wait.completed(thread, op, completion)
+        if completion.outcome == "ok":
+            self.clock.succeeded(self._due[0].time if self._due else None)
 
     def end(self) -> None:
         """Cancel all pending faults, because recovery begins."""
         self._unreached.update(self._armed, self._not_due_yet())
         self.controller.end()
-        if self._startup is not None:
-            self._startup.end()
+        self.wait.end()
         self._armed.clear()
         self._due.clear()
         self._added.clear()
@@ -368,6 +364,7 @@ class FaultPhase:
         self._is_healed = True
         self.stable_since = now
         self.clock.stop_waiting()
+        self.watch.availability.healed()
         self._stops.clear()
 
     def _not_due_yet(self) -> list[int]:

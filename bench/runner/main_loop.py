@@ -11,7 +11,6 @@ from splitbrain.histories.journal import Journal, MemoryJournal
 from splitbrain.reports.model.record import Finding
 from splitbrain.support.debugger import is_debugger_exit
 from splitbrain.systems.log_patterns import IGNORE_IN_LOG
-from splitbrain.systems.traits import keeps_data_on_disk
 
 from ..checking.runs.live_check import LiveChecker
 from ..runtimes.crashes.crash import crash_of, message_with_line, origin_of
@@ -86,15 +85,15 @@ def drive(
     """
     if not runner.has_begun:
         runner.expect_recovery(runtime.restart)  # the time that a server needs to restart
-        runner.begin(runtime.now if prepared.kind.is_deterministic else 0, runtime.first_start)
-    is_durable = keeps_data_on_disk(prepared.system)
+        runner.begin(runtime.now if prepared.kind.is_deterministic else 0, runtime.status)
     try:
         if runner.script is not None:  # A lab case drives the whole run itself.
             runner.script(runner, runtime, prepared.test)
         while not runner.done and not (live_checker and live_checker.stopped):
             if until is not None and runtime.now >= until:
                 return Ending(can_resume=True)
-            if runner.has_final_state and (findings := runtime.findings()):
+            findings = runtime.differences() if runner.phase == PhaseName.COMPARE else ()
+            if findings or (runner.has_final_state and (findings := runtime.findings())):
                 runner.end(runtime.now)
                 return _finish(runner, runtime, findings)
             for action in runner.next(runtime.now):
@@ -106,12 +105,12 @@ def drive(
                 runner.handle(event, runtime.now)
                 if live_checker is not None:
                     live_checker.on_runtime_event(event, runtime.now)
-            if not is_durable and runner.has_unexplained_exit:  # A restart would only show that its data is gone.
+            if runner.has_crashed:
                 runner.end(runtime.now)
                 return _finish(runner, runtime, ())
-            # A crash or a liveness failure also stops an expensive run early.
+            # A liveness failure also stops an expensive run early.
             if live_checker is not None and (
-                runtime.has_broken_assertion or (prepared.kind.is_expensive and runner.has_failed)
+                runtime.has_broken_assertion or (prepared.kind.is_expensive and runner.has_missed_recovery)
             ):
                 live_checker.stop(runtime.now)
             if progress is not None:

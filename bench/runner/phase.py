@@ -14,6 +14,7 @@ class PhaseName(StrEnum):
     WARM_UP = "warm-up"
     FAULTS = "faults"
     PROBES = "probes"
+    COMPARE = "compare"
     AWAY = "away"
     FINAL = "final"
     WRITES = "writes"
@@ -27,9 +28,11 @@ class Phase(Struct, frozen=True):
     name: PhaseName
     generator: Generator
     deadline: Callable[[int, int], int]
-    away: Fault | None = None
-    """A fault that begins and ends with the phase."""
-    follows: int | None = None
-    """A fault id. The phase is skipped unless that fault has started."""
+    begins: Fault | None = None
+    """A fault that is injected before the phase."""
+    ends: Fault | None = None
+    """A fault that is healed after it."""
+    awaits_responses: bool = True
+    """Whether it lasts until all operations have completed."""
     renews_sessions: Callable[[], bool] = lambda: False
     """Returns whether a client that is rejected now retries in a new session."""

@@ -11,6 +11,7 @@ PHASE_LABELS: Final = {
     "warm-up": "warming up",
     "faults": "running the workload",
     "probes": "checking recovery",
+    "compare": "comparing replicas",
     "away": "checking availability",
     "final": "running final operations",
     "writes": "checking recovery",

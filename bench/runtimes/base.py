@@ -10,10 +10,12 @@ from splitbrain.nemesis.injection.interface import Injector
 from splitbrain.nemesis.injection.moments import Moments
 from splitbrain.nemesis.injection.point_selector import PointSelector
 from splitbrain.nemesis.injection.thread_suspender import ThreadSuspender
+from splitbrain.reports.model.record import Finding
 
 from .actions import Action, Arm, Crashed, Discard, Heal, Inject, Invoke, TrackCrashPoints, Undo, WatchMoments
 from .activity import Activity
 from .assertions.collector import Collector
+from .runtime import ServerStatus
 lazy from .crashes.watcher import LogWatcher
 
 
@@ -53,6 +55,14 @@ class BaseRuntime[AnyInjector: Injector]:
 
     def activity(self) -> Activity:
         return Activity()
+
+    def status(self) -> ServerStatus:
+        injector = self._injector
+        assert isinstance(injector, FaultInjector)
+        return ServerStatus(injector.unavailable_servers(), injector.has_starting_servers(), roles=injector.roles)
+
+    def differences(self) -> Sequence[Finding]:
+        return ()
 
     def last_crashes(self) -> Sequence[Crashed]:
         return ()

@@ -121,8 +121,6 @@ class RuntimeRecord(Struct, frozen=True, kw_only=True):
     """The warning about an administrative operation that could not be undone, if there is one."""
     unfinished_operation: Liveness | None = None
     """The violation of an administrative operation that has not finished after the faults, if there is one."""
-    backoffs: Sequence[tuple[int, int]] = ()
-    """The periods after partitions in which simulated TCP had not retransmitted yet."""
     failed_after_start: str = ""
     """The description of an `after_start` step that did not succeed after the faults, if there is one."""
     shutdown_crashes: int = 0
@@ -130,6 +128,22 @@ class RuntimeRecord(Struct, frozen=True, kw_only=True):
     """These two are as in `RunCounts`."""
     needs_control_run: bool = False
     """Whether an application failed to serve after a kill during its first start. It may fail without faults too."""
+
+
+class ServerStatus(Struct, frozen=True):
+    """The aftermath of faults that have ended.
+
+    Attributes:
+        unavailable: The servers that are down, or may refuse requests until they restart after their disk errors.
+        is_settling: Whether a server is starting, or a connection or an administrative operation may be in the way.
+        is_administering: Whether an administrative operation, or its undo step, is unfinished.
+        roles: Returns the role of each running server.
+    """
+
+    unavailable: frozenset[str] = frozenset()
+    is_settling: bool = False
+    is_administering: bool = False
+    roles: Callable[[], Mapping[str, str]] = dict
 
 
 class Runtime(Protocol):
@@ -166,6 +180,11 @@ class Runtime(Protocol):
 
     def activity(self) -> Activity:
         """Return the counters so far. Another thread calls this, so it must copy each dictionary before iterating."""
+
+    def status(self) -> ServerStatus: ...
+
+    def differences(self) -> Sequence[Finding]:
+        """Return a violation if the replicas do not converge. `findings` compares them again."""
 
     def findings(self) -> Sequence[Finding]:
         """Return the violations that remain after the final requests. Liveness probes may still follow."""

@@ -18,12 +18,13 @@ from msgspec.structs import replace
 
 from splitbrain.checkers.verdict import Validity
 from splitbrain.histories.operation import Operation
-from splitbrain.nemesis.family import REQUESTS
+from splitbrain.nemesis.family import REQUESTS, STOPS
 from splitbrain.nemesis.fault import Effect, Fault, Trigger
 from splitbrain.support.units import MILLISECOND, MIN_DURATION_NS
 
 from ..definition.catalogue import STALE_READS
 from ..definition.generators import Request
+from ..definition.recorded_walk import repeats_walk
 from ..definition.test import Test
 from ..definition.workload import Workload
 from ..pipeline.run import RunResult
@@ -51,13 +52,15 @@ def pinned_tests(result: RunResult, workload: Workload) -> Iterator[Test]:
     probes = after_heal[:probe_count]
     final_operations = after_heal[probe_count:]
     under_faults = _timed_requests(result, before_heal, _operations_on_new_clients(before_heal, test.clients))
+    if repeats_walk(test):  # A history does not show which requests were direct.
+        under_faults = [request for request in test.requests if request.at is not None]
     final_requests = [_request(test, op) for op in final_operations]
 
     # The faults that started belong to the fault phase, or are *absences* during the recovery.
     effects = {effect.unit: effect for effect in record.effects if effect.started is not None}
     # `timing.chosen` is set if the run chose faults as it went, as in crash-point injection.
     started = [fault for fault in result.timing.chosen or result.plan.faults if fault.unit in effects]
-    absences = [_unconditional(fault) for fault in started if fault.after_heal]
+    absences = [_unconditional(fault) for fault in result.timing.closing_faults]
     timeline = [
         _with_recorded_timing(fault, effects[fault.unit], result, healed_at)
         for fault in started
@@ -147,6 +150,8 @@ def _with_recorded_timing(fault: Fault, effect: Effect, result: RunResult, heale
     started_at = result.record.started_at
     if fault.family in REQUESTS or effect.kind:  # Name its request or operation, or a smaller test may choose another.
         fault = replace(fault, type=effect.kind)
+    if repeats_walk(result.test) and fault.family in STOPS and effect.family in STOPS and effect.targets:
+        fault = replace(fault, on=",".join(effect.targets))  # A schedule's faults also hit servers that are starting.
     if fault.outage or fault.in_outage:
         start = (effect.started or 0) - started_at
         return replace(

@@ -20,7 +20,8 @@ from ..pipeline.run import RunResult
 from ..walks.translation import steps_of
 from .attempts import ShrinkAttempts
 from .passes import Candidates, remove_chunks
-from .recordings import pinned, recordings
+from .pinned_test import pinned_tests
+from .recordings import recordings
 
 type Steps = tuple[WalkStep, ...]
 
@@ -44,12 +45,12 @@ def shrink_walk(attempts: ShrinkAttempts, seeds: int) -> None:
             with attempts.separate_budget(budget):
                 attempts.run_reduction(partial(reduction, attempts.smallest), seeds)
 
-    smallest = attempts.smallest
-    exact = [smallest.test] if repeats_walk(smallest.test) else recordings(smallest)
-    tests = [pinned(recording, smallest) for recording in exact]
-    for test in tests:
-        prepare(test)  # An attempt that is refused would count as one that passes.
-    attempts.try_in_order(tests)
+    attempts.try_in_order(recordings(attempts.smallest))
+    if repeats_walk(attempts.smallest.test):
+        tests = [*pinned_tests(attempts.smallest, attempts.hints.setup.workload)]
+        for test in tests:
+            prepare(test)  # An attempt that is refused would count as one that passes.
+        attempts.try_in_order(tests)
 
 
 def _steps(result: RunResult) -> Steps:

@@ -6,7 +6,7 @@ actions of one instant have the order of a plain run: ends of faults by id, then
 Methods that wait are coroutines (controllers/stepped.py): read `yield from` as `await`. Times are nanoseconds.
 """
 
-from collections.abc import Callable, Generator, Sequence
+from collections.abc import Callable, Generator
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
@@ -76,14 +76,12 @@ class Clients:
 
 
 class Driver(SteppedController):
-    """Its faults are numbered from `first_unit`. `closing` are the requests of the recovery."""
+    """Its faults are numbered from `first_unit`. `is_recordable` is as in `WalkRecord`."""
 
-    def __init__(
-        self, test: Test, first_unit: int, max_wait: int, clients: Clients, closing: Sequence[Request]
-    ) -> None:
+    def __init__(self, test: Test, first_unit: int, max_wait: int, clients: Clients, *, is_recordable: bool) -> None:
         super().__init__(test, clients, first_unit, max_wait)
         self.clients = clients
-        self.closing = tuple(closing)
+        self._is_recordable = is_recordable
         self.step_starts: list[int] = []
         self.pairs: dict[int, str] = {}
         self._faults: dict[int, Fault] = {}
@@ -98,13 +96,9 @@ class Driver(SteppedController):
         return self._now
 
     @property
-    def has_active_faults(self) -> bool:
-        return bool(self._ends)
-
-    @property
     def walk_record(self) -> WalkRecord:
         faults, requests = tuple(self._faults.values()), tuple(self.clients.invoked)
-        return WalkRecord(faults, requests, self.closing, self._ended_at, tuple(self.step_starts), self.pairs)
+        return WalkRecord(faults, requests, self._is_recordable, self._ended_at, tuple(self.step_starts), self.pairs)
 
     def sleep(self, time: int, until: Condition = bool) -> Steps:
         """Wait for this time, or until just after the condition holds. The default, `bool()`, never does.

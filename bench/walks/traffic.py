@@ -53,8 +53,6 @@ class Traffic:
         """The key in use."""
         self.homes: dict[Value, str] = {}
         """For each key, the server that acknowledged its last write."""
-        self.written_without: defaultdict[Value, set[str]] = defaultdict(set)
-        """For each key, the servers that were absent during a successful write."""
         self._served_at = -1  # when the latest acknowledged write was sent
         self._successes = 0
         self._has_moved = False
@@ -84,15 +82,10 @@ class Traffic:
         """The server that probably serves the key in use, even if it has just been cut off."""
         return self.homes.get(self.key) or self._cluster.leader_of(self._cluster.group)
 
-    def begin_step(self, away: Sequence[str] = ()) -> None:
-        """Use a key of the step's group. If writes form chains, one key shows the most damage.
-
-        Prefer a key that was written without the servers that will be `away`, because only that must be served.
-        """
+    def begin_step(self) -> None:
+        """Use a key of the step's group. If writes form chains, one key shows the most damage."""
         members = self._cluster.group.members
         keys = [key for key in self.keys if self.homes.get(key, members[0]) in members] or self.keys
-        if away:
-            keys = [key for key in keys if self.written_without[key].issuperset(away)] or keys
         is_alone = len(members) == len(self._cluster.group_of)
         self.key = keys[0] if is_alone and self._operations.has_chains else self._random.choice(keys)
         self._operations.begin_step()
@@ -156,7 +149,7 @@ class Traffic:
                 self._probe(waited)
             moments.leader = ""
             successes = self._successes  # A write may follow the read of its key.
-            gap = min(max(pace.election * 3 // 4, waited // 2), timeout - waited)
+            gap = min(max(pace.election * 3 // 4, waited // 4), timeout - waited)
             yield from self.wait(gap, lambda: self._successes > successes)  # noqa: B023
         if self.is_served and not moments.reached:
             if pace.latencies and driver.now - began_at > 3 * pace.brief:
@@ -172,14 +165,6 @@ class Traffic:
             calls = [self._request_of_burst() for _ in range(min(width, left))]
             if not (yield from self.finish(calls)) or self._moments.reached:
                 return
-
-    def try_everywhere(self, timeout: int) -> Steps:
-        """Write at each server that is not absent, or with each client if it chooses one, and await the outcomes."""
-        absent = self._cluster.absent
-        servers = self._contacts if self.has_routing else dict.fromkeys(self._contacts)
-        yield from self.wait(2 * self._pace.failover, lambda: not self._driver.clients.open)
-        writes = [self.write(server, follows=True, timeout=timeout) for server in servers if server not in absent]
-        yield from self.wait(timeout + MILLISECOND, lambda: all(call.is_over for call in filter(None, writes)))
 
     def read_all_keys(self) -> Steps:
         for key, home in [*self.homes.items()]:
@@ -207,10 +192,7 @@ class Traffic:
         self._acknowledged_key = key
         server = self._moments.responders.get(f"c{update.thread}") or self.home
         is_first = self._served_at < self._cluster.disturbed_at <= call.sent
-        absent = self._cluster.absent
-        if absent and server not in absent and call.sent >= self._cluster.disturbed_at:
-            self.written_without[key].update(absent)
-        self._has_moved |= server != self.homes.get(key, server) or (is_first and bool(absent))
+        self._has_moved |= server != self.homes.get(key, server) or (is_first and bool(self._cluster.absent))
         self.homes[key] = self._moments.leader = server
         self._served_at = max(self._served_at, call.sent)
 

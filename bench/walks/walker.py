@@ -4,38 +4,30 @@ A step is a list of *moves* (moves.py). For example, `heal, isolate actor, reque
 servers back, cuts off the one at which the last step ended, sends up to two requests, and runs until another server is
 elected. That server is the next step's *actor*.
 
-A walk ends with an *audit* (audit.py), or earlier if clients are not served without faults (healing.py).
+A walk ends early if clients are not served without faults. The runner then decides, as in any other run.
 
 Methods that wait are coroutines: read `yield from` as `await`.
 """
 
-from collections.abc import Sequence
-from dataclasses import replace
-from itertools import cycle
+from collections.abc import Collection, Sequence
 from random import Random
 from typing import Final
 
 from splitbrain.nemesis.injection.moments import Moments
-from splitbrain.nemesis.search_tuning import DOWNTIME_NS, INSTANT_NS
+from splitbrain.nemesis.search_tuning import DOWNTIME_NS, INSTANT_NS, RECOVERY_TIMEOUT_NS
 from splitbrain.nemesis.walk_steps import WalkStep
 from splitbrain.systems.admin import operations_of
-from splitbrain.systems.system import System
-from splitbrain.systems.traits import clients_choose_server, promises_progress
+from splitbrain.systems.traits import clients_choose_server
 
 from ..definition.catalogue import is_users
-from ..definition.generators import Request
-from ..definition.test import Test
 from ..definition.workload import Calls
 from ..runner.controllers.stepped import Steps
 from ..runner.progress import Extent
-from ..runner.recovery.spare_key import compares_replicas, with_spare_key
 from ..runner.requests.read_only import reads_of
 from ..setup.setup import Setup
 from .abilities import abilities_of
-from .audit import audit
 from .cluster import NO_MOMENT, Cluster, Pace
 from .driver import Attempt, Clients, Driver
-from .healing import Healing
 from .moves import MOVES, Scope
 from .operations import Operations
 from .traffic import Traffic
@@ -57,8 +49,9 @@ class Walker(Driver):
             pace.max_wait = max(pace.max_wait, test.timeout)
         operations = Operations(calls, reads_of(setup.workload, calls), random)
         clients = Clients(lambda call, update: traffic.update(call, update))
-        closing = _closing_requests(test, system, calls, operations, contacts)
-        super().__init__(test, first_unit, pace.max_wait, clients, closing)
+        # A recording cannot restore the state of a workload, such as the elements that a queue's drain expects.
+        is_recordable = bool(operations.keys) and not is_users(test.workload)
+        super().__init__(test, first_unit, pace.max_wait, clients, is_recordable=is_recordable)
 
         self.moments = Moments(random)
         cluster = Cluster(self, self.moments, abilities, model, random)
@@ -66,8 +59,7 @@ class Walker(Driver):
         admin = operations_of(system.database) if system.database else {}
         self._scope = Scope(self, cluster, traffic, self.moments, pace, model, random, admin)
         self._walk = steps
-        checks_progress = promises_progress(system) and not test.beyond_tolerance
-        self._healing = Healing(self._scope, test.timeout, checks_progress=checks_progress)
+        self._max_service_wait = 2 * max(model.liveness or 0, pace.max_wait)  # The runner reports a violation before.
         self._outdated = [*cluster.group_of] if test.upgrade else []
         """The servers that still run the old version."""
 
@@ -78,7 +70,7 @@ class Walker(Driver):
     def _run_steps(self) -> Steps:
         self._scope.random.seed(0)
         yield from self.sleep(INSTANT_NS)
-        if not (yield from self._scope.traffic.serve(self._healing.start_limit)):
+        if not (yield from self._scope.traffic.serve(self._max_service_wait + RECOVERY_TIMEOUT_NS)):
             return
         self._scope.pace.elections.clear()  # The first election may be unlike the others.
         for number, step in enumerate(self._walk):
@@ -101,7 +93,7 @@ class Walker(Driver):
         scope.traffic.begin_step()
 
         moves = step.split()
-        self._healing.end_message_faults(but={verb for verb, _ in moves})
+        self._end_message_faults(but={verb for verb, _ in moves})
         for verb, argument in moves:
             move = MOVES[verb]
             cluster.move = verb
@@ -111,7 +103,7 @@ class Walker(Driver):
             if has_target and move.is_possible(group, group.tolerated):
                 yield from move.run(scope, argument) or ()
             if verb == "serve" and not (scope.traffic.is_served or moments.reached):
-                return (yield from self._healing.restore_service())
+                return (yield from self._restore_service())
         yield from self.sleep(INSTANT_NS)
         return True
 
@@ -129,50 +121,43 @@ class Walker(Driver):
         """Read every key in the remaining majority, before the other servers return."""
         scope = self._scope
         self.moments.watch("", (), self.now)
-        self._healing.end_message_faults()
+        self._end_message_faults()
         if (yield from scope.traffic.serve(scope.pace.patience)):
             yield from scope.traffic.read_all_keys()
-        if (yield from self._healing.restore_service()) and (yield from self._upgrade(1)):
-            yield from audit(scope, self._healing)
+        yield from self._upgrade(1)
+
+    def _restore_service(self) -> Attempt:
+        """End all faults. A server may refuse requests after disk errors, so restart it if that is not enough."""
+        scope = self._scope
+        cluster = scope.cluster
+        self.moments.watch("", (), self.now)
+        self._end_message_faults()
+        cluster.heal()
+        if cluster.degraded and not (yield from scope.traffic.serve(scope.pace.patience)):
+            cluster.group = cluster.group_of[min(cluster.degraded)]
+            cluster.move, cluster.moment = "restart", NO_MOMENT
+            if MOVES["restart"].is_possible(cluster.group, cluster.group.tolerated):
+                yield from MOVES["restart"].run(scope, "degraded") or ()
+        return (yield from scope.traffic.serve(self._max_service_wait))
+
+    def _await_restarts(self) -> Attempt:
+        cluster = self._scope.cluster
+        return (yield from self.poll(lambda: all(map(cluster.is_serving, cluster.group_of)), self._max_service_wait))
+
+    def _end_message_faults(self, but: Collection[str] = ()) -> None:
+        active = self._scope.message_faults
+        for name in [name for name in active if name not in but]:
+            self.end_fault(active.pop(name))
 
     def _upgrade(self, progress: float) -> Attempt:
         """Upgrade the servers that are due. Each mix of versions gets an equal share of the walk, from one new on."""
         cluster = self._scope.cluster
         server_count = len(cluster.group_of)
         while self._outdated and server_count - len(self._outdated) <= progress * server_count:
-            if not ((yield from self._healing.restore_service()) and (yield from self._healing.await_restarts())):
+            if not ((yield from self._restore_service()) and (yield from self._await_restarts())):
                 return False
             self.start_fault(DOWNTIME_NS, family="upgrade", on=self._outdated.pop(0))
             cluster.disturbed_at = self.now
             yield from self.sleep(DOWNTIME_NS)
-            yield from self._healing.await_restarts()
+            yield from self._await_restarts()
         return True
-
-
-def _closing_requests(
-    test: Test, system: System, calls: Calls, operations: Operations, contacts: Sequence[str]
-) -> list[Request]:
-    """Return the final requests, then a write to each key, and a probe of each kind. The servers take turns.
-
-    A recording must list them, because their values depend on the earlier requests. They run concurrently, and a
-    failed one is repeated unchanged, which is fair only in the bundled workloads that read and write single keys.
-    A queue's drain must come last, and a bank may refuse one transfer forever. Such workloads get no list: their walks
-    have the usual recovery, and are stored as their steps.
-    """
-    if not operations.keys or is_users(test.workload):
-        return []
-    calls = with_spare_key(calls, test, system)
-    assert isinstance(calls.final, tuple)
-    threads = [contacts.index(server) for server in dict.fromkeys(contacts)]
-    thread_of = dict(zip(operations.keys, cycle(threads)))  # One client reads a key before it overwrites it.
-    written_keys = [] if compares_replicas(system) else operations.keys  # A write would repair a diverged replica.
-    writes = filter(None, map(operations.write, written_keys))
-    requests = (*calls.final, *writes, *(probe() for probe in calls.probes))
-    closing = [
-        request if request.thread is not None else replace(request, thread=thread_of.get(request.key, thread))
-        for request, thread in zip(requests, cycle(threads))
-    ]
-    # The liveness check requires that every client is served.
-    idle_threads = sorted({*range(test.clients)}.difference(request.thread for request in closing))
-    reads = cycle(operations.reads.values())
-    return closing + [replace(read, thread=thread) for thread, read in zip(idle_threads, reads, strict=False)]

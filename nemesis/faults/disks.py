@@ -106,6 +106,7 @@ class PowerFailure(Termination):
     primitive = Primitive.FILES
     required_fields = ("delay",)
     optional_fields = ("rate",)
+    extra_events = ("served",)
     has_separate_limit = True
     enabled_by = (("power", 1),)
     interrupts_shutdowns = True

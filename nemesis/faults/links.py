@@ -108,6 +108,7 @@ class Partition(LinkFault):
     primitive = Primitive.CUTS
     groups = (SWARM,)
     optional_fields = ("outage", "reject")
+    extra_events = ("served",)
     blocks_node = blocks_links = True
 
     def shape_error(self, shape: str) -> str:

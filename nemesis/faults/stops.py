@@ -61,8 +61,6 @@ class Stop(FaultType):
 
     def resolve(self, fault: Fault, targeting: Targeting) -> Unit:
         """Select the servers. If the model admits none of them, try weaker types on the same servers."""
-        if fault.until_served:
-            return self._resolve_availability_check(fault, targeting)
         cluster = self.visible(targeting.cluster)
         model = None if targeting.beyond_tolerance else targeting.model
         candidates = self.candidates(targeting)
@@ -139,31 +137,6 @@ class Stop(FaultType):
     @abstractmethod
     def state_after(self, name: str, cluster: ClusterState) -> ClusterState:
         """Return the cluster's state after the fault has stopped this server."""
-
-    def _resolve_availability_check(self, fault: Fault, targeting: Targeting) -> Unit:
-        """Select as many servers as the system guarantees to stay available without, leaders first.
-
-        Servers that have failed permanently or lost a disk already count as unavailable.
-        """
-        cluster, model = targeting.cluster, targeting.model
-        present = sorted(cluster.up - cluster.starting - cluster.paused - cluster.lost)
-        missing = Counter(group for name, group in cluster.groups.items() if name not in present)
-        voters = Counter(group for name, group in cluster.groups.items() if cluster.roles.get(name) != NONVOTER)
-        present = [name for name in present if cluster.roles.get(name) != NONVOTER]
-        selected = select(fault.on, present, cluster, targeting.random)
-        nodes = []
-        for name in sorted(selected, key=lambda name: cluster.roles.get(name) not in PRIMARY_ROLES):
-            group = cluster.groups.get(name, "")
-            limit = max_unavailable(model.tolerance(group))
-            if model.foreign:  # The user has asked for this check, which is no default for external programs.
-                limit = tolerated_absences(model, group, voters[group])
-            if missing[group] < limit and not self.rejection(name, cluster, model):
-                missing[group] += 1
-                nodes.append(name)
-                cluster = self.state_after(name, cluster)
-        chosen = tuple(sorted(nodes))
-        downgraded = "" if nodes else "no further server may be unavailable"
-        return Unit(fault=fault, nodes=chosen, chosen=chosen, downgraded=downgraded)
 
 
 class Pause(Stop):
@@ -312,6 +285,26 @@ def tolerated_absences(model: FaultModel, group: str, voters: int) -> int:
         return declared
     stoppable = max(server_count(tolerance.kill), server_count(tolerance.pause))
     return min(minority(voters), stoppable or voters)
+
+
+def dispensable_servers(on: str, targeting: Targeting) -> list[str]:
+    """Select as many servers as the system guarantees to stay available without, leaders first.
+
+    Servers that have failed permanently or lost a disk already count as unavailable.
+    """
+    cluster = targeting.cluster
+    voters = [name for name in sorted(cluster.groups) if cluster.roles.get(name) != NONVOTER]
+    present = [name for name in voters if name in cluster.up - cluster.starting - cluster.paused - cluster.lost]
+    sizes = Counter(cluster.groups[name] for name in voters)
+    missing = sizes - Counter(cluster.groups[name] for name in present)
+    selected = [name for name in select(on, present, cluster, targeting.random) if name in present]
+    servers = []
+    for name in sorted(selected, key=lambda name: cluster.roles.get(name) not in PRIMARY_ROLES):
+        group = cluster.groups[name]
+        if missing[group] < tolerated_absences(targeting.model, group, sizes[group]):
+            missing[group] += 1
+            servers.append(name)
+    return servers
 
 
 def add_losses(effect: Effect, losses: Sequence[Loss]) -> None:

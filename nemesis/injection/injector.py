@@ -236,6 +236,12 @@ class FaultInjector:
         """Return the role that each live server reports for itself."""
         return {name: server.believes() for name, server in self._observer.live_servers().items()}
 
+    def unavailable_servers(self) -> frozenset[str]:
+        return self._lifecycle.degraded().union(name for name, server in self._server_states.items() if not server.up)
+
+    def has_starting_servers(self) -> bool:
+        return any(server.up and server.start_attempts for server in self._server_states.values())
+
     def note_roles(self) -> None:
         """Update `role_changes`. This never affects target selection, so it can be called at any time."""
         self._observer.log_roles()

@@ -11,6 +11,7 @@ from ..cluster.target_selection import is_fallback
 from ..family import type_of
 from ..fault import Fault, Unit
 from ..faults.fault_type import Targeting
+from ..faults.stops import dispensable_servers
 
 
 def resolve(
@@ -20,7 +21,12 @@ def resolve(
 
     All randomness comes from `random`, so equal arguments give equal results.
     """
-    unit = type_of(fault.family).resolve(fault, Targeting(cluster, model, random, beyond_tolerance))
+    targeting = Targeting(cluster, model, random, beyond_tolerance)
+    if fault.until_served:
+        if not (servers := dispensable_servers(fault.on, targeting)):
+            return Unit(fault=fault, downgraded="no further server may be unavailable")
+        fault = replace(fault, on=",".join(servers))
+    unit = type_of(fault.family).resolve(fault, targeting)
     if selector := _unmatched_selector(unit, cluster):
         unit = replace(unit, unmatched=selector)
     # An outage lasts until a failover, and then for `linger` more. Roles may show that failover if the system reports

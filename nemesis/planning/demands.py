@@ -3,11 +3,9 @@
     between-writes    A server recovers from a kill between two disk writes of one handler.
     old-messages      Delivering an old message again does no harm.
     patient-clients   A client that keeps waiting gets a correct response.
-    away              Clients are served while as many servers are down as the system allows.
 
 Each has a separate random stream, seeded by `root`, so a seed's schedule is the same with and without them. `swarm`
-means the default random faults. The trigger event `served` occurs once fault injection has ended and all clients are
-served again.
+means the default random faults.
 """
 
 from collections.abc import Callable, Collection, Mapping, Sequence
@@ -21,9 +19,8 @@ from splitbrain.systems.system import FaultModel
 from ..fault import Fault, Trigger
 from ..faults.clients import guarantees_responses
 from ..sampling import log_uniform
-from ..selection import limit
 
-SHARES: Mapping[str, float] = {"between-writes": 1 / 2, "old-messages": 1 / 3, "patient-clients": 1 / 2, "away": 1}
+SHARES: Mapping[str, float] = {"between-writes": 1 / 2, "old-messages": 1 / 3, "patient-clients": 1 / 2}
 """The share of default (`swarm`) runs that include each demand."""
 
 MAX_RARE_KILLS = 8
@@ -82,21 +79,17 @@ def _between_writes(context: DemandContext) -> list[Fault]:
 
     The first kill is armed from the start, which begins the counting of handlers. By the time the later kills are
     armed, the common handlers are known. Some runs spare the leaders, because a new leader may repair the damage.
-
-    Clients rarely observe the state of a follower or a disk. After a kill in a rare handler, all servers therefore
-    restart once more when fault injection has ended, and clients send more requests.
     """
     random = context.random
     mean_downtime = log_uniform(random, *DOWNTIME_RANGE_NS) * context.model.tempo  # `tempo` scales for slower systems.
     faults: list[Fault] = []
 
-    def kill(at: Trigger, on: str) -> int:
+    def kill(at: Trigger) -> None:
         lasts = int(mean_downtime * random.uniform(0.5, 1.5))
-        faults.append(Fault(unit=context.first + len(faults), family="kill", at=at, lasts=lasts, on=on))
-        return faults[-1].unit
+        faults.append(Fault(unit=context.first + len(faults), family="kill", at=at, lasts=lasts, on="trigger"))
 
     for after in (0, int(context.duration * random.uniform(0.3, 1))):
-        kill(Trigger(moment="writes", n=ANY_SEQUENCE_COUNT, after=after), "trigger")
+        kill(Trigger(moment="writes", n=ANY_SEQUENCE_COUNT, after=after))
     spares_leaders = context.servers > 1 and random.random() < FOLLOWERS_ONLY_SHARE
     in_rare_handler = Trigger(
         moment="writes",
@@ -104,8 +97,8 @@ def _between_writes(context: DemandContext) -> list[Fault]:
         after=int(context.duration * random.uniform(0.1, 0.5)),
         node="followers" if spares_leaders else "",
     )
-    rare_kill_ids = [kill(in_rare_handler, "trigger") for _ in range(MAX_RARE_KILLS)]
-    kill(Trigger(moment="served", follows=rare_kill_ids[0]), "all")
+    for _ in range(MAX_RARE_KILLS):
+        kill(in_rare_handler)
     return faults
 
 
@@ -125,30 +118,8 @@ def _patient_clients(context: DemandContext) -> list[Fault]:
     return [Fault(unit=context.first, family="patient-clients", at=0, lasts=lasts, timeout=timeout)]
 
 
-def _availability_check(context: DemandContext) -> list[Fault]:
-    """Generate the availability check: stop the leaders, and then other servers, so that each is needed once."""
-    model = context.model
-    if model.liveness is None:  # The system promises no time within which it serves.
-        return []
-    # `away` is the number of servers that may be down while the others serve. The injector caps "all" accordingly,
-    # leaders first.
-    may_pause = any((each.away or model.foreign) and limit("pause", each) for each in model.groups.values())
-    return [
-        Fault(
-            unit=context.first + turn,
-            family="pause" if may_pause else "kill",
-            at=Trigger(moment="served", wait=model.repair),  # Let the system restore its redundancy first.
-            lasts=2 * model.liveness,
-            on=on,
-            until=Trigger(moment="served"),
-        )
-        for turn, on in enumerate(("all", f"others:{context.first}"))
-    ]
-
-
 _GENERATORS: Mapping[str, Callable[[DemandContext], list[Fault]]] = {
     "between-writes": _between_writes,
     "old-messages": _old_messages,
     "patient-clients": _patient_clients,
-    "away": _availability_check,
 }

@@ -83,8 +83,8 @@ AFTER_HANDLER_NS: Final = (10 * MILLISECOND, 80 * MILLISECOND)
 KILLS_IN_STORM: Final = 4
 INTERRUPTION_EVENT_RANGE, STORM_EVENT_RANGE = (2, 6), (2, 5)
 """The range for the number of events that a kill waits for, in an interruption and in a storm."""
-FLOOD_SHARE, LOSS_SHARE, LAST_RESTART_SHARE = 2 / 5, 1 / 3, 1 / 3
-"""The shares of runs that start with a flood, end with a loss, and restart all servers after fault injection."""
+FLOOD_SHARE, LOSS_SHARE = 2 / 5, 1 / 3
+"""The shares of runs that start with a flood, and that end with a loss."""
 
 
 def scenarios(
@@ -105,8 +105,6 @@ def scenarios(
         chosen[-1] = _loss
     for scenario in chosen:
         scenario(plan)
-    if "kill" in names and plan.chance(LAST_RESTART_SHARE):
-        plan.kill("all", Trigger(moment="served"))  # After fault injection, once all clients are served again.
     return tuple(plan.faults), tuple(plan.traffic.items())
 
 

@@ -1,7 +1,7 @@
 """`RunRecord` and its parts: the stored result of a run, apart from its history."""
 
-from collections.abc import Iterable
-from typing import Literal, NamedTuple
+from collections.abc import Iterable, Sequence
+from typing import Any, Literal, NamedTuple
 
 import msgspec
 
@@ -135,6 +135,11 @@ class Liveness(msgspec.Struct, frozen=True, kw_only=True):
     """When it was established, if that was before the end of the run."""
     unit: int | None = None
     """The fault that it concerns: an outage, or an administrative operation."""
+
+    @classmethod
+    def violated(cls, summary: str, notes: Sequence[str] = (), **fields: Any) -> Liveness:
+        sentence = "; ".join((summary, *notes))
+        return cls(promised=True, met=False, sentence=sentence, summary=summary, notes=tuple(notes), **fields)
 
     @property
     def is_violated(self) -> bool:

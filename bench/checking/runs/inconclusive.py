@@ -22,6 +22,7 @@ from splitbrain.nemesis.family import OPERATIONS
 from splitbrain.nemesis.fault import Effect, Fault, Trigger
 from splitbrain.reports.formatting.text import duration, pluralize
 from splitbrain.reports.metrics.fault_phase import SLICE_COUNT, count_by_slice, without_slow_starts
+from splitbrain.reports.model.pass_rule import UNTESTED_FAULTS
 from splitbrain.reports.model.reason_codes import UNREAD_SERVERS, UNSERVED_REQUEST, InconclusiveReason
 from splitbrain.reports.model.record import Grade
 from splitbrain.systems.traits import has_compound_operations, has_verified_declaration, serves_during_faults
@@ -29,13 +30,7 @@ from splitbrain.systems.traits import has_compound_operations, has_verified_decl
 from ...definition.recorded_walk import is_reduced
 from .fault_coverage import is_any_tested
 from .missed_faults import refusal_advice
-from .missed_recovery import (
-    PARTLY_STOPPED_SERVING,
-    STOPPED_SERVING,
-    UNREAD_KEYS,
-    stopped_serving,
-    stopped_serving_one_kind,
-)
+from .missed_recovery import STOPPED_SERVING, UNREAD_KEYS, last_failures
 from .replica_reads import too_few_readers
 from .run_metrics import RunMetrics, span_of
 from .unread_keys import requires_final_reads, unread_keys
@@ -59,7 +54,11 @@ MIN_APPLICATION_SUCCESSES: Final = 5
 
 def inconclusive_reasons(run: RunMetrics) -> list[InconclusiveReason]:
     """Return the reasons why the run tested too little, the most basic first."""
-    reasons = list(_reasons(run))
+    # The faults of the ending are tested by design, so the random ones may have missed.
+    has_tested_fault = any(effect.count for effect in run.after_heal) and run.finished.summary.liveness.met
+    reasons = [reason for reason in _reasons(run) if not (has_tested_fault and reason.code in UNTESTED_FAULTS)]
+    if run.finished.summary.healed_at is not None and not run.has_fixed_requests and (sentence := no_upgrade(run)):
+        reasons.append(InconclusiveReason(sentence, "no-fault-effect", "inert"))
     if reasons and reasons[0].grade == "vacuous" and (outage := unserved_majority(run)):
         # The system itself was unavailable, so a longer test would not help.
         reasons.insert(0, InconclusiveReason(outage.sentence, "majority-unavailable", "vacuous"))
@@ -219,14 +218,6 @@ def no_fault_tested(run: RunMetrics) -> str:
     if not run.effective_faults:
         return ""
     spans = [span_of(effect, run.faults_end) for effect in run.effective_faults]
-    # Faults that were injected after the heal count too, but only if no operation was unsuccessful during the earlier
-    # faults. Later service does not make up for that.
-    if not run.active.has_unsuccessful(run.operations):
-        spans += [
-            (effect.started or 0, effect.stopped)
-            for effect in run.after_heal
-            if effect.count and effect.stopped is not None
-        ]
     operations = run.finished.history.operations
     succeeded = [op for op in operations if op.outcome == "ok"]
     starts = [start for start, _ in spans] if has_compound_operations(run.system.fault_model) else []
@@ -254,12 +245,10 @@ RULES: Final[Sequence[tuple[Grade, str, Callable[[RunMetrics], str]]]] = (
     ("vacuous", "no-write", no_write),
     ("vacuous", "no-write-before-recovery", no_write_before_recovery),
     ("vacuous", "few-successes", few_successes),
-    ("vacuous", STOPPED_SERVING, stopped_serving),
+    ("vacuous", STOPPED_SERVING, last_failures),
     ("vacuous", UNREAD_KEYS, no_final_read),
     ("vacuous", UNREAD_SERVERS, too_few_readers),
-    ("vacuous", PARTLY_STOPPED_SERVING, stopped_serving_one_kind),
     ("inert", "no-operation-under-faults", no_operation_under_faults),
-    ("inert", "no-fault-effect", no_upgrade),
     ("vacuous", "no-fault-tested", no_fault_tested),
     ("vacuous", "no-partition-tested", no_chance_of_split_brain),
 )
@@ -268,10 +257,8 @@ RECOVERY_RULES: Final[Sequence[tuple[Grade, str, Callable[[RunMetrics], str]]]] 
     ("vacuous", "no-write", no_write),
     ("vacuous", "no-write-before-recovery", no_write_before_recovery),
     ("vacuous", "few-successes", little_work),
-    ("vacuous", STOPPED_SERVING, stopped_serving),
+    ("vacuous", STOPPED_SERVING, last_failures),
     ("vacuous", UNREAD_KEYS, no_final_read),
-    ("vacuous", PARTLY_STOPPED_SERVING, stopped_serving_one_kind),
-    ("inert", "no-fault-effect", no_upgrade),
     ("vacuous", "no-fault-tested", no_fault_tested),
 )
 """The rules for a system that need not serve during faults, such as an application whose only database is away."""

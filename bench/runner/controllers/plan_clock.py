@@ -5,7 +5,7 @@ For example, after a pause from 2 s to 5 s, a fault scheduled at 4 s starts at 7
 The clock pauses for three reasons:
 
 - An outage is in progress: a fault that waits for a failover, so its length is not known in advance (outage.py).
-- The servers are starting slowly (startup/startup_wait.py).
+- The system is not working, and a further fault could cure it (watch/service_wait.py).
 - In real time, `FaultPacer` finds that clients were served too little. At `limit`, the caller ends all faults and calls
   `wait_for_service`. The clock resumes once `succeeded` has reported enough service.
 """
@@ -14,8 +14,8 @@ from typing import Final
 
 from splitbrain.nemesis.pacing import FaultPacer
 
-from ..startup.startup_wait import StartupWait
 from .outage import OutageController
+lazy from ..watch.service_wait import ServiceWait
 
 NEVER: Final = 1 << 200
 """Later than any deadline (nanoseconds)."""
@@ -27,10 +27,10 @@ class PlanClock:
     `waited` is the total time spent waiting for clients to be served again.
     """
 
-    __slots__ = ("_delay", "_now", "_outages", "_pacer", "_started_at", "_startup", "waited")
+    __slots__ = ("_delay", "_now", "_outages", "_pacer", "_started_at", "_wait", "waited")
 
-    def __init__(self, outages: OutageController, pacer: FaultPacer | None, startup: StartupWait | None = None) -> None:
-        self._startup = startup
+    def __init__(self, outages: OutageController, pacer: FaultPacer | None, wait: ServiceWait | None = None) -> None:
+        self._wait = wait
         self.waited = 0
         self._outages = outages
         self._pacer = pacer
@@ -66,9 +66,9 @@ class PlanClock:
 
     @property
     def is_paused(self) -> bool:
-        """Whether the clock is paused, for an outage, for a slow start, or until clients are served."""
-        is_starting = self._startup is not None and self._startup.since is not None
-        return self._outages.current is not None or is_starting or self.waits_for_service
+        """Whether the clock is paused, for an outage, or until clients are served."""
+        is_waiting = self._wait is not None and self._wait.since is not None
+        return self._outages.current is not None or is_waiting or self.waits_for_service
 
     @property
     def waits_for_service(self) -> bool:
@@ -106,5 +106,5 @@ class PlanClock:
 
     @property
     def _exempt_time(self) -> int:
-        """Clients need not be served while an outage waits for a failover, or the run waits for a start."""
-        return self._outages.total_duration + (0 if self._startup is None else self._startup.total)
+        """Clients need not be served while an outage waits for a failover, or the run waits for them."""
+        return self._outages.total_duration + (0 if self._wait is None else self._wait.total)

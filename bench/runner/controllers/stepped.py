@@ -15,13 +15,13 @@ from splitbrain.support.units import SECOND
 
 from ...definition.generators import DONE, Context, Generator, Step, Update
 from ...definition.recorded_walk import WalkRecord
-from ...definition.test import Requests, Test
+from ...definition.test import Test
 from ...runtimes.actions import Action, Inject
 from ..progress import Extent
 from .interface import Until
 from .plan_clock import NEVER
 
-UNTIL_UNDONE: Final = 3600 * SECOND
+UNTIL_UNDONE: Final[int] = 3600 * SECOND
 """The nominal duration of a fault that the controller ends explicitly."""
 
 Steps = Iterator[Until]
@@ -34,8 +34,6 @@ class SteppedController(ABC):
     """
 
     warnings: Final = ()
-    closing: Requests = ()
-    """If there are any, they replace the usual requests of the recovery."""
 
     def __init__(self, test: Test, generator: Generator, first_unit: int, max_wait: int) -> None:
         self._generator = generator

@@ -10,41 +10,33 @@ from splitbrain.histories.event import Completion, Invocation
 from splitbrain.histories.operation import Value
 
 from ...checking.runs.writes import is_write, written_keys
-from ...definition.generators import Context, Request, Step, Update
-from .liveness import AnyClientProbes
+from ...definition.generators import Request
+from .liveness import Probe
 
 SAMPLED_KEYS: Final = 256
 """Some workloads use a new key for almost every write. Probing all of those would double the length of a long run."""
 
 
 class FinalWrites:
-    """A generator that writes to each key that the run tried to write, unless a write succeeded after the last fault.
+    """Chooses a write for each key that the run tried to write, unless one has succeeded after the last fault.
 
     Args:
         write_to: Creates a write to a key, or returns None to skip the key.
         key_count: The test's number of keys. A workload that has more than that is sampled.
-        make_probes: Builds the generator that retries the writes, given the thread that tries first.
     """
 
-    def __init__(
-        self,
-        write_to: Callable[[Value], Request | None],
-        key_count: int,
-        make_probes: Callable[[Mapping[Value, Callable[[], Request]], int], AnyClientProbes],
-    ) -> None:
-        self.probes = make_probes({}, 0)
+    def __init__(self, write_to: Callable[[Value], Request | None], key_count: int) -> None:
+        self.last_served_thread = 0
         self._write_to = write_to
         self._max_keys = key_count + SAMPLED_KEYS
-        self._make_probes = make_probes
         self._written_at: dict[Value, int | None] = {}
         """When each key's latest write was invoked, or None if it did not succeed."""
-        self._last_served_thread = 0
         self._healed_at = 0
 
     def record(self, thread: int, op: Invocation, completion: Completion) -> None:
         """Record a completed operation of any phase."""
         if completion.outcome == "ok":
-            self._last_served_thread = thread
+            self.last_served_thread = thread
         for key in written_keys(op):
             if completion.outcome != "ok":
                 self._written_at[key] = None
@@ -57,28 +49,11 @@ class FinalWrites:
         """Record that all faults have ended, which happens again after each fault of the recovery phase."""
         self._healed_at = now
 
-    def plan(self) -> bool:
-        """Choose the keys to write, after the final requests. Return whether there are any."""
-        writes = {key: write for key in self._unconfirmed_keys() if (write := self._write_factory(key))}
-        self.probes = self._make_probes(writes, self._last_served_thread)
-        return bool(writes)
+    def plan(self) -> Mapping[Value, Probe]:
+        """Return the probe of each key to write, after the final requests."""
+        return {key: write for key in self._unconfirmed_keys() if (write := self.write_factory(key))}
 
-    def next(self, context: Context) -> Step:
-        return self.probes.next(context)
-
-    def update(self, update: Update) -> None:
-        self.probes.update(update)
-
-    def deadline(self, thread: int, now: int) -> int:
-        return self.probes.deadline(thread, now)
-
-    def _unconfirmed_keys(self) -> list[Value]:
-        """Return the keys whose latest write did not succeed, and then those with no write after the last fault."""
-        failed = [key for key, time in self._written_at.items() if time is None]
-        untried = [key for key, time in self._written_at.items() if time is not None and time < self._healed_at]
-        return [*_evenly_spaced(failed, self._max_keys), *_evenly_spaced(untried, self._max_keys)]
-
-    def _write_factory(self, key: Value) -> Callable[[], Request] | None:
+    def write_factory(self, key: Value) -> Probe | None:
         first = self._write_to(key)
         if first is None:
             return None
@@ -89,6 +64,12 @@ class FinalWrites:
                 yield self._write_to(key) or first
 
         return attempts().__next__
+
+    def _unconfirmed_keys(self) -> list[Value]:
+        """Return the keys whose latest write did not succeed, and then those with no write after the last fault."""
+        failed = [key for key, time in self._written_at.items() if time is None]
+        untried = [key for key, time in self._written_at.items() if time is not None and time < self._healed_at]
+        return [*_evenly_spaced(failed, self._max_keys), *_evenly_spaced(untried, self._max_keys)]
 
 
 def _evenly_spaced(keys: Sequence[Value], limit: int) -> Sequence[Value]:

@@ -51,6 +51,10 @@ class KeyedProbes:
             return self._calls.write_to(key)
         return None if self._write_probe is None else self._draw(self._write_probe, key)
 
+    def replaces_value(self, request: Request) -> bool:
+        """Whether the request would repair a replica that lacks the value of its key."""
+        return request.key is not None and (request.f == "cas" or self._is_overwrite(request))
+
     def _keeps_key(self, attempt: Request, outcome: Outcome) -> bool:
         if attempt.key is None:
             return False

@@ -10,7 +10,7 @@ bound. Further attempts get 1 s each, until the probe is missed at 10 s. A rejec
 """
 
 from collections import Counter
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 
 from splitbrain.histories.operation import Value
@@ -21,6 +21,8 @@ from ...definition.generators import DONE, Context, Request, Step, Update, Wait,
 from ..controllers.plan_clock import NEVER
 from .keyed_probes import KeyedProbes
 from .probe_attempts import ProbeAttempts
+
+type Probe = Callable[[], Request]
 
 
 class Probes:
@@ -42,7 +44,7 @@ class Probes:
 
     def __init__(
         self,
-        probes: Mapping[int, Sequence[Callable[[], Request]]],
+        probes: Mapping[int, Sequence[Probe]],
         bound: int,
         timeout: int | None = None,
         is_stranded: Callable[[int], bool] = lambda thread: False,
@@ -82,11 +84,6 @@ class Probes:
         """When each thread may try again."""
         self.since: int | None = None
         """When the first probe of `missed` was first tried."""
-
-    def set_limits(self, bound: int, timeout: int) -> None:
-        """Change both times, before the first probe."""
-        self._bound = bound
-        self._timeout = timeout
 
     @property
     def missed(self) -> tuple[str, ...]:
@@ -196,20 +193,22 @@ class Probes:
 class AnyClientProbes:
     """A generator that retries each probe until any client succeeds, for at most `bound` ns each.
 
-    It tests availability while servers are down. One client tries first. Its server may be one of them, so after half
-    the bound all clients try, each attempt with `timeout` and in a new session. `missed` describes the probe that never
+    It tests availability while servers are down. One client tries first. It may be waiting for one of them, so after
+    `alone_for`, by default half the bound, all clients try, each attempt with `timeout` and in a new session.
+    `missed` describes the probe that never
     succeeded, and `since` is when it was first tried. If each probe tests one key, `keys` lists them for that
     message. The other keyword arguments are as for `Probes`.
     """
 
     def __init__(
         self,
-        probes: Sequence[Callable[[], Request]],
+        probes: Sequence[Probe],
         first: int,
         bound: int,
         timeout: int,
         *,
         keys: Sequence[Value] = (),
+        alone_for: int | None = None,
         backs_off: bool = False,
         key_reads: Sequence[Request] = (),
         keyed: KeyedProbes | None = None,
@@ -219,6 +218,9 @@ class AnyClientProbes:
         self.missed: tuple[str, ...] = ()
         self.since: int | None = None
         self.uses_all_clients = False
+        self.longest_wait = 0
+        """The longest time that a probe has needed, or has been tried for."""
+        self._alone_for = bound // 2 if alone_for is None else alone_for
         self._probes = probes
         self._keys = keys
         self._first_thread = first
@@ -237,15 +239,19 @@ class AnyClientProbes:
         """As for `Probes`."""
         return self._current_f + normalize_message(self._last_rejection)
 
+    @property
+    def current_probe(self) -> Probe:
+        return self._probes[self._passed_count]
+
     def next(self, context: Context) -> Step:
         if self.missed or self._passed_count == len(self._probes):
             return DONE
         now = context.now
         first_tried_at = self._first_tried_at = now if self._first_tried_at is None else self._first_tried_at
-        all_join_at = first_tried_at + self._bound // 2
+        all_join_at = first_tried_at + self._alone_for
         end = first_tried_at + self._bound
         if now >= end:
-            self.since = first_tried_at
+            self.since, self.longest_wait = first_tried_at, now - first_tried_at
             seconds = self._bound / SECOND
             subject = self._current_f + (f" on key {self._keys[self._passed_count]}" if self._keys else "")
             self.missed = (f"no {subject} from any client succeeded within {seconds:g} s{self._last_rejection}",)
@@ -254,7 +260,7 @@ class AnyClientProbes:
         eligible = [thread for thread in context.free if self.uses_all_clients or thread == self._first_thread]
         for thread in eligible:
             if now >= self._retry_at.get(thread, 0):
-                request = self._attempts.request(thread, self._probes[self._passed_count])
+                request = self._attempts.request(thread, self.current_probe)
                 self._probe_by_thread[thread] = self._passed_count
                 self._current_f = request.f
                 return replace(request, thread=thread)
@@ -268,6 +274,8 @@ class AnyClientProbes:
         if completion is None or self._probe_by_thread[update.thread] != self._passed_count:
             return
         self._attempts.update(update)
+        if completion.outcome == "ok" and self._first_tried_at is not None:
+            self.longest_wait = max(self.longest_wait, completion.time - self._first_tried_at)
         if self._attempts.has_postponed(update.thread):
             self._first_tried_at = None  # The inserted read was served, so the probe's bound starts now.
             return
@@ -278,7 +286,7 @@ class AnyClientProbes:
             self._last_rejection = ""
             return
         elapsed = 0 if self._first_tried_at is None or not self._backs_off else completion.time - self._first_tried_at
-        left = (self._bound if self.uses_all_clients else self._bound // 2) - elapsed
+        left = (self._bound if self.uses_all_clients else self._alone_for) - elapsed
         self._retry_at[update.thread] = completion.time + retry_pause(elapsed, left)
         if completion.outcome == "fail" and completion.error:
             self._last_rejection = f": {completion.error}"
@@ -289,6 +297,33 @@ class AnyClientProbes:
         if self.uses_all_clients and thread != self._first_thread:
             return min(now + self._timeout, first_tried_at + self._bound)
         return _attempt_deadline(first_tried_at, now, self._bound, self._timeout)
+
+
+class LastProbes:
+    """A generator in which each thread sends the probe once more, in a new session, after a time limit has passed.
+
+    The earlier attempts may have asked the wrong server, or have waited on a dead connection. A thread that stays busy
+    for longer than the `timeout` of an attempt is left out.
+    """
+
+    def __init__(self, probe: Probe, threads: Iterable[int], timeout: int) -> None:
+        self.is_served = False
+        self._probe = probe
+        self._threads = list(threads)
+        self._timeout = timeout
+        self._end: int | None = None
+
+    def next(self, context: Context) -> Step:
+        self._end = self._end or context.now + self._timeout
+        if self.is_served or not self._threads or context.now > self._end:
+            return DONE
+        for thread in filter(context.free.__contains__, self._threads):
+            self._threads.remove(thread)
+            return replace(self._probe(), thread=thread, new_client=True)
+        return Wait(self._end + 1)
+
+    def update(self, update: Update) -> None:
+        self.is_served |= update.completion is not None and update.completion.outcome == "ok"
 
 
 def retry_pause(elapsed: int, left: int) -> int:

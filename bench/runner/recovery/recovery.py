@@ -1,35 +1,35 @@
-"""Checks liveness: once fault injection has ended (the *heal*), the system must serve its clients again in time.
+"""The ending of every run. Once fault injection is over (the *heal*), the system must serve its clients again in time.
 
 For example, a replicated register promises to recover within 10 s. `Recovery.phases` gives the runner these phases:
 
-    probes   Each client retries each type of operation (a *probe*), and must succeed within 10 s.
-    away     The plan may have further faults (*absences*). For example, n1 is down until some client has
-             passed the probes (`until_served`), which shows that the other servers have recovered too.
-    final    The workload's final requests, such as a read of each key. A failed read must succeed within 10 s.
-    writes   Each key that has not accepted a write since the last fault must accept one within 10 s.
+    probes    Each client retries each type of operation (a *probe*), and must succeed within 10 s.
+    compare   The replicas must be equal, before a further fault can repair one.
+    away      Some client must be served while servers are absent, and then all servers restart (closing_faults.py).
+    final     The workload's final requests, such as a read of each key. A failed read must succeed within 10 s.
+    writes    Each key that has not accepted a write since the last fault must accept one within 10 s.
 
 Maelstrom's workloads send their probes last, because an update could repair what the final reads should find.
 
 `Recovery.liveness` then gives the verdict. A client whose assigned server is gone is *stranded*, and need not succeed.
-If external servers serve no client for a whole bound, the verdict is known, and the runner skips the rest (`is_stuck`).
+If external servers serve no client for a whole bound, the verdict is known, and the rest is skipped.
 
-In a shrunk test, `test.requests` replaces all these requests.
+A test with fixed requests has only its own probes, which are those without a time.
+
+The methods that yield phases are coroutines: read `yield from` as `await`.
 """
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Generator, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from statistics import median_low
-from typing import Final
+from typing import Final, NamedTuple
 
 from splitbrain.histories.event import Completion, Invocation
 from splitbrain.histories.operation import Value
-from splitbrain.nemesis.family import PERMANENT
-from splitbrain.nemesis.fault import Fault, Unit
+from splitbrain.nemesis.fault import Fault, Trigger, Unit
 from splitbrain.reports.model.record import Liveness
 from splitbrain.support.lists import listed
 from splitbrain.support.units import SECOND
-from splitbrain.systems.system import System
 from splitbrain.systems.traits import (
     expects_patient_clients,
     has_verified_declaration,
@@ -39,313 +39,441 @@ from splitbrain.systems.traits import (
 )
 
 from ...checking.runs.unread_keys import format_keys
-from ...definition.catalogue import TESTS
+from ...definition.catalogue import TESTS, is_users
 from ...definition.generators import After, Each, Request
 from ...definition.recorded_walk import is_reduced
-from ...definition.test import Test
-from ...definition.workload import Calls, Workload
+from ...definition.workload import Calls
 from ..controllers.plan_clock import NEVER
 from ..patient_clients import ExtendedTimeouts
 from ..phase import Phase, PhaseName
-from .faults_after_heal import Absence, ProbesByThread, attempt_timeout, is_stranded, plan_probes
+from ..prepared_run import PreparedRun
+from ..requests.read_only import reads_of
+from ..watch.progress_watch import ProgressWatch
+from .closing_faults import ClosingFaults
 from .final import FinalRequests
 from .final_reads import FinalReads
 from .final_writes import FinalWrites
 from .keyed_probes import KeyedProbes
-from .liveness import AnyClientProbes, Probes
+from .liveness import AnyClientProbes, LastProbes, Probe, Probes
+from .spare_key import compares_replicas, with_spare_key
 
 PROGRAM_ATTEMPTS: Final = 3
 """A test program that hangs after the heal is stopped early enough to leave time for this many attempts."""
 REPLACED_CLIENTS: Final = "unlike in the course, clerks that time out are replaced: check if a server waits for one"
 
+type Phases = Iterator[Phase]
+
+
+class _Requirement(NamedTuple):
+    """Probes that must not be missed, and the fault during or after which they run."""
+
+    probes: Probes | AnyClientProbes
+    fault: Unit | None = None
+
 
 class Recovery:
-    """Builds the phases after the heal, and decides whether the system served its clients in them.
+    """Yields the phases after the heal, and decides whether the system served its clients in them.
 
     Args:
-        reads: If there are any, clients send only these until the absences (faults_after_heal.py) are over.
         units: The faults started so far. The runner keeps this up to date.
         extended_timeouts: Tracks the operations that were still open at the heal. The runner updates it too.
-        key_reads: A read for each key, which must succeed before a probe may overwrite that key.
     """
 
     def __init__(
         self,
-        test: Test,
-        system: System,
-        workload: Workload,
+        prepared: PreparedRun,
         calls: Calls,
-        plan: Sequence[Fault],
-        reads: Sequence[Request],
+        watch: ProgressWatch,
         units: Mapping[int, Unit],
         extended_timeouts: ExtendedTimeouts,
-        key_reads: Sequence[Request],
     ) -> None:
-        # The system's liveness bound. None if it has none, or if the faults may exceed its fault model.
-        self.promised = None if test.beyond_tolerance else system.fault_model.liveness
-        self.bound = test.timeout if self.promised is None else self.promised
+        test, system = prepared.test, prepared.system
+        self.bound = test.timeout if watch.bound is None else watch.bound
         """How long after the heal a client may have to wait (nanoseconds)."""
-        self.succeeded_functions: set[str] = set()
-        """The kinds of operations that were ok at least once in the run."""
-        # Whether each operation runs one of an application's test programs.
-        self._runs_programs = test.workload == TESTS
-        self._program_durations: dict[str, list[int]] = {}
-        """How long the test programs of an application have taken."""
+        self.violation: Liveness | None = None
+        """A violation from before the heal, or a slow failover. It ends the run."""
+        self.has_lost_servers = False
+        self._prepared = prepared
         self._test = test
-        if self.promised is not None:  # Each of a client's servers gets probes.
-            rounds = servers_per_client(system, test.servers, test.clients)
-            calls = replace(calls, probes=calls.probes * rounds, _last_probes=calls._last_probes * rounds)
-        self._calls = calls
+        self._watch = watch
+        self._availability = watch.availability
+        self._promises = watch.bound is not None
         self._units = units
         self._extended_timeouts = extended_timeouts
         self._threads = range(test.clients)
-        self._is_stranded = partial(is_stranded, test, system)
+        self._closing_faults = ClosingFaults(prepared, watch, units)
+        self._untimed = [request for request in test.requests if request.at is None]
+        self._is_fixed = bool(test.requests) and bool(self._untimed or not prepared.plan.hint)
+        self._key_reads = () if self._is_fixed else reads_of(prepared.workload, calls)
+        self._slow = _only_final(calls) if self._is_fixed else set()
+        self.use(calls)
+
+        self._runs_programs = test.workload == TESTS  # Each operation runs one of an application's test programs.
+        self._program_durations: dict[str, list[int]] = {}
+        self._succeeded_functions: set[str] = set()
+        self._used_keys: set[Value] = set()
+        self._first_unfinished_at = NEVER
+        self._last_completed_at = 0
         # Clients of external programs (`foreign`) hold connections, so a new client may succeed where one hangs.
         has_sessions = system.processes is not None or system.fault_model.foreign
-        self._drops_requests = may_drop_requests(system) and self.promised is not None
-        self._attempt_timeout = attempt_timeout(test, self.bound) if has_sessions or self._drops_requests else None
+        self._drops_requests = may_drop_requests(system) and self._promises
+        self._attempt_timeout = max(test.timeout, self.bound // 10)
+        self._renews_sessions = has_sessions or self._drops_requests
         # `sockets` and `traced` mean simulated asyncio services and simulated external programs.
         self._backs_off = system.fault_model.sockets or system.fault_model.traced
-        self._stops_when_stuck = system.fault_model.foreign and self.promised is not None
-        self._may_choose_workload = not has_verified_declaration(system)
-        self._replaces_patient_clients = expects_patient_clients(system) and replaces_clients(system)
-        self._first_unfinished_at = NEVER
-        self._slow = _only_final(calls) if test.requests else set()
-        self._key_reads = () if test.requests else key_reads
-        self._keyed: KeyedProbes | None = None
-        self._final_reads: FinalReads | None = None
-        self._final_writes: FinalWrites | None = None
-        if self.promised is not None and not test.requests:
-            self._keyed = KeyedProbes(workload, calls, test.keys)
-            self._final_writes = FinalWrites(self._keyed.write_to, test.keys, self._probes_for_keys)
 
-        probes, self._absences = plan_probes(
-            test,
-            calls,
-            plan,
-            self.bound,
-            self._probes_for_each_client,
-            reads,
-            backs_off=self._backs_off,
-            key_reads=self._key_reads,
-            keyed=self._keyed,
-        )
-        self._last_probes: Probes | None = None
-        if calls._last_probes and self.promised is not None and not test.requests:
-            self._last_probes = self._probes_for_each_client(dict.fromkeys(self._threads, calls._last_probes))
-        self._has_probes = any(probes.values()) or self._last_probes is not None
-        self._probes = [self._probes_for_each_client(probes)]
-        """The probes right after the heal. If these only read, the workload's own follow after the absences."""
-        if reads:
-            self._probes.append(self._probes_for_each_client(dict.fromkeys(self._threads, calls.probes)))
+        self._roles_before: Mapping[str, str] = {}
+        self._requirements: list[_Requirement] = []
+        self._final_reads: FinalReads | None = None
+        self._final_writes = FinalWrites(lambda key: self._keyed.write_to(key), test.keys)
+
+    def use(self, calls: Calls) -> None:
+        """Take the requests from these calls."""
+        self._calls = calls
+        self._keyed = KeyedProbes(self._prepared.workload, calls, self._test.keys)
 
     def completed(self, thread: int, op: Invocation, completion: Completion) -> None:
-        if self._final_writes is not None:
-            self._final_writes.record(thread, op, completion)
+        self._final_writes.record(thread, op, completion)
+        self._used_keys.add(op.key)
+        self._last_completed_at = completion.time
         if completion.outcome != "ok":
             self._first_unfinished_at = min(self._first_unfinished_at, completion.time)
             return
-        self.succeeded_functions.add(op.f)
+        self._succeeded_functions.add(op.f)
         if self._runs_programs:
             self._program_durations.setdefault(op.f, []).append(completion.time - op.time)
 
     def healed(self, now: int) -> None:
-        if self._final_writes is not None:
-            self._final_writes.healed(now)
+        self._final_writes.healed(now)
 
-    def begin(self) -> None:
-        """Extend the bound so that each client can run the slowest test program, which is not a slow recovery."""
+    def last_probes(self, outage: Unit | None) -> LastProbes | None:
+        """Return the probes that decide on a suspicion of `ProgressWatch`, if the workload has any."""
+        probes = self._probes_without(outage) if outage else self._calls.probes or self._calls._last_probes
+        return LastProbes(probes[0], self._threads, self._test.timeout) if probes else None
+
+    def phases(self, first_fault_id: int) -> Phases:
+        """Yield each phase once the one before has ended."""
         if self._runs_programs and self.bound:
-            slowest = max(map(median_low, self._program_durations.values()), default=0)
             # The next multiple of the bound: 3 attempts by 2 clients at 4 s each turn 10 s into 30 s.
+            slowest = max(map(median_low, self._program_durations.values()), default=0)
             self.bound *= 1 + PROGRAM_ATTEMPTS * len(self._threads) * slowest // self.bound
-            self._probes[0].set_limits(self.bound, min(self._test.timeout, self.bound // PROGRAM_ATTEMPTS))
+            self._attempt_timeout = min(self._test.timeout, self.bound // PROGRAM_ATTEMPTS)
+        if self._prepared.plan.outline.ends_with_checks:  # An application's checks follow the faults directly.
+            self.use(Calls(self._calls.faults, probes=()))
+        if self.violation is None:
+            yield from (self._fixed_phases if self._is_fixed else self._usual_phases)(first_fault_id)
 
-    def phases(self, is_read: Callable[[Invocation], bool]) -> list[Phase]:
-        """The probes, the absences, the workload's final requests, and the final writes."""
-        calls = self._calls
-        probes, *postponed_probes = self._probes
-        absence_phases = [phase for absence in self._absences for phase in absence.phases()]
-        if self._test.requests:
-            return [Phase(PhaseName.PROBES, After(calls.settle, probes), probes.deadline), *absence_phases]
-        if postponed_probes:  # The first probes only read, so the workload's own are still to come.
-            absence_phases.append(Phase(PhaseName.PROBES, postponed_probes[0], postponed_probes[0].deadline))
-        elif calls.final and any(absence.fault.until_served for absence in self._absences):
+    @property
+    def remaining_clients(self) -> tuple[int, ...]:
+        """The threads that must be served, because their own server has not failed permanently."""
+        return tuple(thread for thread in self._threads if not self._is_stranded(thread))
+
+    def liveness(self, *, is_over: bool) -> Liveness:
+        """The verdict so far. `is_over` says whether the run came to the end of all probes."""
+        if self.has_lost_servers:
+            return _not_checked("not checked: servers were lost")
+        if not self._promises:
+            return _not_checked("not checked: the system declares no `liveness` bound")
+        if (unserved := self.first_failure()) is not None:
+            return unserved
+        has_probes = self._untimed if self._is_fixed else self._calls.probes or self._calls._last_probes
+        if not has_probes and self._runs_programs:
+            return _not_checked("in this run, only the checks test the recovery")
+        if not has_probes:
+            return _not_checked("the workload has no requests that test the recovery")
+        if not is_over:
+            return _not_checked("the run ended before liveness was checked")
+        absences = [self._availability.taken_by(unit) for unit in self._units.values() if unit.fault.until_served]
+        if gone := next((away for away in absences if away and self._strands_all(away)), None):
+            reason = f"all clients depend on {listed(gone)}, which was unavailable; use more --clients"
+            return _not_checked(f"not checked: {reason}")
+        names = [" ".join(away) for away in absences if away]
+        also = f"; the system also stayed available without {', then without '.join(names)}" if names else ""
+        has_stranded = any(isinstance(probes, Probes) and probes.stranded for probes, _ in self._requirements)
+        who = "every client of a remaining server" if has_stranded else "every client"
+        sentence = f"{who} was served within {self.bound / SECOND:g} s after the faults ended{also}"
+        return Liveness(promised=True, met=True, sentence=sentence)
+
+    def first_failure(self) -> Liveness | None:
+        """The first failure to serve clients, if there was one."""
+        if self.violation is not None:
+            return self.violation
+        since: int | None
+        notes: list[str] = []
+        if pending := self._extended_timeouts.first_timed_out:
+            sentence = self._extended_timeouts.describe_failure(self.bound)
+            since, reason = pending.time, f"pending {pending.f}"
+        elif missed := next((each for each in self._requirements if each.probes.missed), None):
+            sentence, *notes = self._describe(missed)
+            since = missed.probes.since
+            reason = missed.probes.reason + (f" after {missed.fault.fault.family}" if missed.fault else "")
+        elif read := self._final_reads and self._final_reads.missed:
+            sentence, since, reason = read.describe(self.bound), read.since, read.reason
+        else:
+            return None
+        system = self._prepared.system
+        has_replaced_clients = replaces_clients(system) and since is not None and self._first_unfinished_at <= since
+        if has_replaced_clients and expects_patient_clients(system):
+            notes.append(REPLACED_CLIENTS)
+        return Liveness.violated(sentence, notes, since=since, reason=reason)
+
+    # The phases
+
+    def _usual_phases(self, first_fault_id: int) -> Phases:
+        outline, plan = self._prepared.plan.outline, self._prepared.plan
+        # After outages, writes could hide a lost value that only the next failover shows.
+        has_outages = outline.scenarios or any(fault.outage for fault in plan.faults)
+        reads = _repeated(self._key_reads)
+        only_reads = bool(reads and outline.reads_first and has_outages)
+        if only_reads:
+            yield self._each_client(self._round_robin(self._key_reads))
+        else:
+            yield from self._serve()
+
+        last_fault = None
+        for fault in self._closing_faults.faults(first_fault_id) if self._calls.probes else ():
+            if not self._goes_on:
+                break
+            if last_fault is None:
+                yield Phase(PhaseName.COMPARE, Each(()), self._deadline)
+            # A read is enough to wait for restarted servers, and hides nothing.
+            probes = reads[:1] or self._calls.probes[:1] if not fault.until_served else reads if only_reads else None
+            last_fault = yield from self._closing_fault(fault, probes)
+        if only_reads and not self._is_stuck:
+            yield from self._serve()
+        elif last_fault is not None and self._goes_on:
             # The final requests have few tries, so each client first finds the servers that have come back.
-            reconnects = self._probes_for_each_client(dict.fromkeys(self._threads, calls.probes[:1]))
-            absence_phases.append(Phase(PhaseName.AWAY, reconnects, reconnects.deadline))
+            yield self._each_client(dict.fromkeys(self._threads, reads[:1] or self._calls.probes[:1]), last_fault)
+        if not self._is_stuck:
+            yield from self._final_phases()
 
-        # Failed final reads are retried: until the timeout if the system promises to recover, and otherwise briefly.
+    def _fixed_phases(self, first_fault_id: int) -> Phases:
+        """Use each request once. With a, b, c, d and two scheduled faults, a and b come first, and each fault gets one.
+
+        At least one request comes first, and a fault that gets none is dropped.
+        """
+        first_count = max(1, len(self._untimed) - self._closing_faults.scheduled_count)
+        first = self._each_client(self._round_robin(self._untimed[:first_count]))
+        yield Phase(first.name, After(self._calls.settle, first.generator), first.deadline)
+        faults = self._closing_faults.faults(first_fault_id)
+        for request, fault in zip(self._untimed[first_count:], faults, strict=False):
+            if self._goes_on:
+                yield from self._closing_fault(fault, _repeated([request]))
+
+    def _serve(self) -> Phases:
+        """Each client passes the workload's probes, at each of its servers."""
+        test, system, calls = self._test, self._prepared.system, self._calls
+        if compares_replicas(system):
+            used_keys = self._used_keys.union(read.key for read in self._key_reads)
+            self.use(with_spare_key(calls, used_keys, self._keyed.replaces_value))
+        yield self._each_client(self._at_each_server(self._calls.probes))
+        if self._calls is not calls and is_users(test.workload) and self._requirements[-1].probes.missed:
+            self._requirements.pop()  # The system may accept only the workload's own keys.
+            self.use(calls)
+            yield self._each_client(self._at_each_server(calls.probes))
+
+    def _closing_fault(self, fault: Fault, probes: Sequence[Probe] | None) -> Generator[Phase, None, Unit]:
+        """Run the fault and its probes. Without `probes`, the servers that it takes away decide on them."""
+        unit = yield from self._begin(fault)
+        if not fault.until_served:
+            yield self._away(After(fault.lasts, Each(())), ends=fault)
+            yield self._any_client(probes or (), self.bound, required_by=unit)
+            return unit
+        # The first try may come too early for a replica that is catching up, unless the `Tolerance` says otherwise.
+        availability, roles = self._availability, self._roles_before
+        away = availability.taken_by(unit)
+        is_certain = availability.is_in_tolerance(away)
+        probes = () if self._strands_all(away) else probes or self._probes_without(unit)
+        first_try = self._any_client(
+            probes, self.bound if is_certain else availability.limit, away, required_by=unit if is_certain else None
+        )
+        yield first_try
+        yield self._away(Each(()), ends=fault)
+        assert isinstance(first_try.generator, AnyClientProbes)
+        if away and first_try.generator.longest_wait >= availability.limit and self._goes_on:
+            yield self._each_client(dict.fromkeys(self._threads, probes[:1]), unit)
+            if self._goes_on:
+                yield from self._outage(self._closing_faults.repeated(unit, roles), probes)
+        return unit
+
+    def _outage(self, fault: Fault, probes: Sequence[Probe]) -> Phases:
+        """Repeat an absence in a healthy cluster, which must serve within the limit of an outage."""
+        unit = yield from self._begin(fault)
+        away = self._availability.taken_by(unit)
+        attempt = self._any_client(() if self._strands_all(away) else probes, self._availability.limit, away)
+        yield attempt
+        assert isinstance(attempt.generator, AnyClientProbes)
+        if away and attempt.generator.missed:
+            last = LastProbes(attempt.generator.current_probe, self._threads, self._test.timeout)
+            yield Phase(PhaseName.AWAY, last, self._deadline)
+            if not last.is_served:
+                since = attempt.generator.since or 0
+                self.violation = self._availability.violation(unit, since, self._last_completed_at)
+        yield self._away(Each(()), ends=fault)
+
+    def _begin(self, fault: Fault) -> Generator[Phase, None, Unit]:
+        assert isinstance(fault.at, Trigger)
+        yield self._away(After(fault.at.wait, Each(())))  # `Each(())` has no requests, so this only waits.
+        self._roles_before = self._watch.status().roles()
+        yield Phase(PhaseName.AWAY, Each(()), self._deadline, begins=fault)
+        return self._units[fault.unit]
+
+    def _final_phases(self) -> Phases:
+        """Failed final reads are retried: for the bound if the system promises to recover, and otherwise briefly."""
+        calls, is_read = self._calls, self._prepared.workload.changes_nothing
         final = Each(calls.final) if isinstance(calls.final, tuple) else calls.final
         timeout = max(self._test.timeout, self.bound)
-        if self.promised is not None:
+        if self._promises:
             final = self._final_reads = FinalReads(
-                final,
-                is_read,
-                timeout,
-                has_failed=lambda: self.first_failure() is not None,
-                must_succeed=self._must_succeed,
+                final, is_read, timeout, lambda: self.first_failure() is not None, self._must_succeed
             )
         else:
             final = FinalRequests(final, is_read, timeout)
         if self._drops_requests:
             timeout = self._test.timeout  # A longer wait would only delay the retry.
-        phases = [
-            Phase(PhaseName.PROBES, probes, probes.deadline),
-            *absence_phases,
-            Phase(PhaseName.FINAL, After(calls.settle, final), lambda thread, now: now + timeout),
-        ]
-        if writes := self._final_writes:
-            phases.append(
-                Phase(PhaseName.WRITES, writes, writes.deadline, renews_sessions=lambda: writes.probes.uses_all_clients)
+        yield Phase(PhaseName.FINAL, After(calls.settle, final), lambda thread, now: now + timeout)
+
+        if not (self._promises and self._goes_on):
+            return
+        if self.remaining_clients and (writes := self._final_writes.plan()):
+            first_thread = self._final_writes.last_served_thread
+            timeout = self._attempt_timeout if self._renews_sessions else self.bound
+            probes = AnyClientProbes(
+                [*writes.values()], first_thread, self.bound, timeout, keys=[*writes], backs_off=self._backs_off
             )
-        if self._last_probes is not None:
-            phases.append(Phase(PhaseName.LAST_PROBES, self._last_probes, self._last_probes.deadline))
-        return phases
+            self._requirements.append(_Requirement(probes))
+            yield Phase(PhaseName.WRITES, probes, probes.deadline, renews_sessions=lambda: probes.uses_all_clients)
+        if calls._last_probes and self._goes_on:
+            yield self._each_client(self._at_each_server(calls._last_probes), name=PhaseName.LAST_PROBES)
 
-    def plan_final_writes(self) -> bool:
-        """Prepare the `writes` phase, and return whether it has any requests."""
-        return self._final_writes is not None and self._final_writes.plan()
+    # Their parts
+
+    def _each_client(
+        self, by_thread: Mapping[int, Sequence[Probe]], after: Unit | None = None, name: PhaseName = PhaseName.PROBES
+    ) -> Phase:
+        """Return probes that must succeed for each client, unless its own server has failed permanently."""
+        has_timeout = self._renews_sessions or self._runs_programs
+        probes = Probes(
+            by_thread,
+            self.bound,
+            self._attempt_timeout if has_timeout else None,
+            self._is_stranded,
+            backs_off=self._backs_off,
+            slow=self._slow,
+            key_reads=self._key_reads,
+            keyed=self._keyed if self._promises and not self._is_fixed else None,
+            stops_when_stuck=self._prepared.fault_model.foreign and self._promises,
+        )
+        self._requirements.append(_Requirement(probes, after))
+        return Phase(name, probes, probes.deadline)
+
+    def _any_client(
+        self, probes: Sequence[Probe], bound: int, away: Sequence[str] = (), required_by: Unit | None = None
+    ) -> Phase:
+        """Return probes that must succeed for one client. The clients of the present servers take turns to begin."""
+        threads = [each for each in self.remaining_clients if not self._availability.is_stranded(each, away)]
+        generator = AnyClientProbes(
+            probes if threads else (),
+            threads[len(self._units) % len(threads)] if threads else 0,
+            bound,
+            self._attempt_timeout,
+            alone_for=min(self._test.timeout, self._availability.limit // 3),
+            backs_off=self._backs_off,
+            key_reads=self._key_reads,
+            keyed=None if self._is_fixed else self._keyed,
+        )
+        if required_by is not None:
+            self._requirements.append(_Requirement(generator, required_by))
+        return Phase(
+            PhaseName.AWAY,
+            generator,
+            generator.deadline,
+            renews_sessions=lambda: generator.uses_all_clients,
+            awaits_responses=False,
+        )
+
+    def _away(self, generator: After | Each, ends: Fault | None = None) -> Phase:
+        """An absent server responds only once it is back, so a fault ends without waiting for that."""
+        return Phase(PhaseName.AWAY, generator, self._deadline, ends=ends, awaits_responses=ends is None)
+
+    def _probes_without(self, absence: Unit) -> Sequence[Probe]:
+        away = self._availability.taken_by(absence)
+        is_scheduled = absence.fault.after_heal and self._closing_faults.scheduled_count
+        if is_scheduled or self._availability.is_declared(away):
+            return self._calls.probes
+        writes = map(self._final_writes.write_factory, self._availability.keys_written_without(away))
+        return [*filter(None, writes)][: self._test.keys]
+
+    def _at_each_server(self, probes: Sequence[Probe]) -> Mapping[int, Sequence[Probe]]:
+        test = self._test
+        rounds = servers_per_client(self._prepared.system, test.servers, test.clients) if self._promises else 1
+        return dict.fromkeys(self._threads, [*probes] * rounds)
+
+    def _round_robin(self, requests: Sequence[Request]) -> Mapping[int, Sequence[Probe]]:
+        """Group requests by thread, assigning them in turn if they name none."""
+        by_thread: dict[int, list[Probe]] = {thread: [] for thread in self._threads}
+        for number, request in enumerate(requests):
+            thread = number % len(self._threads) if request.thread is None else request.thread
+            by_thread[thread].append(partial(replace, request, thread=thread))
+        return by_thread
+
+    def _deadline(self, thread: int, now: int) -> int:
+        return now + self._test.timeout
+
+    # The verdict
 
     @property
-    def remaining_clients(self) -> tuple[int, ...]:
-        """The threads that must be served, because their own server has not failed permanently."""
-        failed = self._failed_servers()
-        return tuple(thread for thread in self._threads if not self._is_stranded(thread, failed))
+    def _goes_on(self) -> bool:
+        """Liveness is tested no further once it has failed, or cannot be checked."""
+        return not self.has_lost_servers and self.first_failure() is None
 
     @property
-    def is_stuck(self) -> bool:
+    def _is_stuck(self) -> bool:
         """Whether liveness has failed, and no client was served for a whole bound."""
-        of_failed_absences = (absence.probes for absence in self._absences if self._has_failed(absence))
-        return any(isinstance(probes, Probes) and probes.is_stuck for probes in (*self._probes, *of_failed_absences))
+        is_stuck = any(isinstance(probes, Probes) and probes.is_stuck for probes, _ in self._requirements)
+        return (is_stuck and not self.has_lost_servers) or self.violation is not None
 
-    def liveness(self, *, has_lost_servers: bool, is_over: bool) -> Liveness:
-        """The verdict so far. `is_over` says whether the run came to the end of all probes."""
-        if has_lost_servers:
-            return _not_checked("not checked: servers were lost")
-        if self.promised is None:
-            return _not_checked("not checked: the system declares no `liveness` bound")
-        if (unserved := self.first_failure()) is not None:
-            return unserved
-        if not self._has_probes and self._runs_programs:
-            return _not_checked("in this run, only the checks test the recovery")
-        if not self._has_probes:
-            return _not_checked("the workload has no requests that test the recovery")
-        if not is_over:
-            return _not_checked("the run ended before liveness was checked")
-        # `first_failure` ignored these missed probes, because every client was stranded.
-        if missed := next((absence for absence in self._absences if absence.probes.missed), None):
-            gone = listed(self._units[missed.fault.unit].nodes)
-            return _not_checked(f"not checked: all clients depend on {gone}, which was unavailable; use more --clients")
-        away = [" ".join(unit.nodes) for unit in self._units.values() if unit.fault.until_served and unit.nodes]
-        also = f"; the system also stayed available without {', then without '.join(away)}" if away else ""
-        who = (
-            "every client of a remaining server" if any(probes.stranded for probes in self._probes) else "every client"
-        )
-        sentence = f"{who} was served within {self.bound / SECOND:g} s after the faults ended{also}"
-        return Liveness(promised=True, met=True, sentence=sentence)
-
-    def first_failure(self) -> Liveness | None:
-        """The first failure to serve clients after the heal, if there was one."""
-        since: int | None
-        notes: list[str] = []
-        if self._extended_timeouts.first_timed_out is not None:
-            sentence = self._extended_timeouts.describe_failure(self.bound)
-            since = self._extended_timeouts.first_timed_out.time
-            reason = f"pending {self._extended_timeouts.first_timed_out.f}"
-        elif probes := next((each for each in (*self._probes, self._last_probes) if each and each.missed), None):
-            sentence, *notes = *probes.missed, *self._hints(probes)
-            since = probes.since
-            reason = probes.reason
-        elif failed := next(filter(self._has_failed, self._absences), None):
-            sentence = failed.describe_failure(self._units[failed.fault.unit].nodes)
-            since = failed.probes.since
-            reason = f"{failed.probes.reason} after {failed.fault.family}"
-        elif read := self._final_reads and self._final_reads.missed:
-            sentence = read.describe(self.bound)
-            since = read.since
-            reason = read.reason
-        elif writes := self._missed_final_write():
-            (sentence,) = writes.missed
-            since = writes.since
-            reason = writes.reason
+    def _describe(self, missed: _Requirement) -> Sequence[str]:
+        """Return the sentence for the first missed probe, followed by notes."""
+        probes, fault = missed
+        away = self._availability.taken_by(fault) or fault.nodes if fault else ()
+        if fault is None or not away:
+            return (*probes.missed, *(self._hints(probes) if isinstance(probes, Probes) else ()))
+        if fault.fault.until_served and isinstance(probes, AnyClientProbes):
+            context = f"while {listed(away)} {'was' if len(away) == 1 else 'were'} unavailable"
         else:
-            return None
-        if self._replaces_patient_clients and since is not None and self._first_unfinished_at <= since:
-            notes.append(REPLACED_CLIENTS)
-        return Liveness(
-            promised=True,
-            met=False,
-            sentence="; ".join((sentence, *notes)),
-            since=since,
-            reason=reason,
-            summary=sentence,
-            notes=tuple(notes),
-        )
+            context = f"after a further {fault.fault.family} of {listed(away)}"
+        return (f"{probes.missed[0]}, {context}", *self._availability.suspects(away))
 
     def _hints(self, probes: Probes) -> Iterator[str]:
         """Yield facts that help to explain the missed probes."""
         # A shrunk run has too few operations to show that any kind never works.
         is_shrunk = is_reduced(self._test)
-        unserved = [] if is_shrunk else sorted(probes.kinds - self.succeeded_functions)
-        if not self.succeeded_functions and not is_shrunk:
+        unserved = [] if is_shrunk else sorted(probes.kinds - self._succeeded_functions)
+        if not self._succeeded_functions and not is_shrunk:
             yield "no operation ever succeeded"
         elif unserved:
-            advice = " (if that is unsupported, choose another --workload)" if self._may_choose_workload else ""
+            may_choose = not has_verified_declaration(self._prepared.system)
+            advice = " (if that is unsupported, choose another --workload)" if may_choose else ""
             yield f"no {' or '.join(unserved)} ever succeeded{advice}"
-        elif self._keyed is not None and probes.has_passed_any and None not in probes.missed_keys:
+        elif not self._is_fixed and probes.has_passed_any and None not in probes.missed_keys:
             yield f"affected {format_keys(list(probes.missed_keys))}"
         if error := probes.most_common_error:
             yield f"most common client error: {error}"
 
-    def _has_failed(self, absence: Absence) -> bool:
-        """Return whether probes were missed, although some client's own server was still available."""
-        if not absence.probes.missed:
-            return False
-        away = self._units[absence.fault.unit].nodes if absence.fault.until_served else ()
-        return not self._are_all_stranded(away)
-
-    def _probes_for_each_client(self, by_thread: ProbesByThread) -> Probes:
-        """Return probes that must succeed for each client, unless its own server has failed permanently."""
-
-        def is_stranded(thread: int) -> bool:
-            return self._is_stranded(thread, self._failed_servers())
-
-        return Probes(
-            by_thread,
-            self.bound,
-            self._attempt_timeout,
-            is_stranded,
-            backs_off=self._backs_off,
-            slow=self._slow,
-            key_reads=self._key_reads,
-            keyed=self._keyed,
-            stops_when_stuck=self._stops_when_stuck,
-        )
-
-    def _probes_for_keys(self, writes: Mapping[Value, Callable[[], Request]], first_thread: int) -> AnyClientProbes:
-        """Return probes that must succeed for any one client. Each key has the whole bound."""
-        timeout = self._attempt_timeout or self.bound
-        return AnyClientProbes(
-            list(writes.values()), first_thread, self.bound, timeout, keys=list(writes), backs_off=self._backs_off
-        )
-
     def _must_succeed(self, request: Request, thread: int) -> bool:
         """Whether a final read does not depend on a server that has failed permanently. Its input may name one."""
-        failed = self._failed_servers()
-        return request.input not in failed and not self._is_stranded(thread, failed)
+        return request.input not in [*self._watch.crashed] and not self._is_stranded(thread)
 
-    def _missed_final_write(self) -> AnyClientProbes | None:
-        if self._final_writes is None or not self._final_writes.probes.missed:
-            return None
-        return None if self._are_all_stranded() else self._final_writes.probes
+    def _is_stranded(self, thread: int) -> bool:
+        return self._availability.is_stranded(thread, self._watch.crashed)
 
-    def _are_all_stranded(self, away: Sequence[str] = ()) -> bool:
-        return all(self._is_stranded(thread, (*away, *self._failed_servers())) for thread in self._threads)
+    def _strands_all(self, away: Sequence[str]) -> bool:
+        return self._availability.strands_all((*away, *self._watch.crashed))
 
-    def _failed_servers(self) -> list[str]:
-        """The servers that are permanently down. Unlike a kill, a `crash` fault is never followed by a restart."""
-        return [node for unit in self._units.values() if unit.fault.family in PERMANENT for node in unit.nodes]
+
+def _repeated(requests: Sequence[Request]) -> list[Probe]:
+    return [partial(replace, request) for request in requests]
 
 
 def _only_final(calls: Calls) -> set[str]:

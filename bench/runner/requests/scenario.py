@@ -21,6 +21,7 @@ from splitbrain.histories.operation import Value
 
 from ...definition.generators import Context, Generator, Request, Step, Update, Wait
 from ...definition.workload import Calls
+from ...setup.setup import Setup
 
 Task = Literal["rest", "workload", "flood", "read all", "round", "write"]
 
@@ -39,6 +40,15 @@ def write_to(key: Value, make_write: Callable[[], Request], key_count: int) -> R
     """Call a probe until it writes to this key. It makes the whole request, because a value may fit only its key."""
     candidates = islice(iter(make_write, None), 4 * key_count)
     return next((write for write in candidates if write.key == key), None)
+
+
+def calls_after(setup: Setup, requests: Sequence[Request]) -> Calls:
+    """Return new calls whose values follow those of a walk's requests. Its recording thus gets the same ending."""
+    calls = setup.workload.calls_of(setup.test)
+    writes = plain_writes(calls)
+    for _ in range(setup.test.keys * len(requests)):  # `write_to` draws up to one value for each key.
+        writes[-1]()
+    return calls
 
 
 class Rounds:

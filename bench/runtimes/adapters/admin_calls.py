@@ -144,9 +144,16 @@ class AdminCalls:
         self._calls.append(call)
         self._clock.spawn(partial(self._perform, call, self._timeout))
 
-    def has_unfinished_calls(self) -> bool:
-        is_running = any(not call.is_finished for call in self._calls)
-        return is_running or bool(self._unanswered_calls() or self._unfinished_undos())
+    def is_in_progress(self) -> bool:
+        return any(not call.is_finished and call.server.up for call in self._calls) or bool(self._unfinished_undos())
+
+    def may_be_in_effect(self) -> bool:
+        """Whether only the heal can be relied on to finish and undo every operation."""
+        is_uncertain = (
+            undo.done_in_start != undo.call.server.start_count or not undo.call.has_succeeded
+            for undo in self._undos.values()
+        )
+        return self.is_in_progress() or any(is_uncertain)
 
     def may_have_changed_members(self) -> bool:
         is_active = any(call.other and self._needs_undo(call) and call.effect.stopped is None for call in self._calls)
@@ -334,17 +341,9 @@ def _violation(call: _Call, since: int, bound: int) -> Liveness:
     outcome = "did not respond" if call.has_timed_out else "was accepted, but did not finish"
     summary = f"admin {call.operation} on {call.server.name} {outcome} within {bound / SECOND:g} s after the faults"
     notes = (f"the last outcome of `done`: {call.progress}",) if call.progress else ()
-    return Liveness(
-        promised=True,
-        met=False,
-        sentence="; ".join((summary, *notes)),
-        since=since,
-        until=since + bound,
-        unit=call.effect.unit,
-        reason=f"admin {call.operation}",
-        summary=summary,
-        notes=notes,
-        problem="unfinished operation",
+    reason, unit, problem = f"admin {call.operation}", call.effect.unit, "unfinished operation"
+    return Liveness.violated(
+        summary, notes, since=since, until=since + bound, unit=unit, reason=reason, problem=problem
     )
 
 

@@ -126,6 +126,10 @@ class Backend(ABC):
     def await_network(self) -> None:  # noqa: B027
         """After the faults end, wait until they delay no more packets. That must not count against the system."""
 
+    def is_backing_off(self) -> bool:
+        """Whether TCP has yet to retransmit after a partition."""
+        return False
+
     def block_writes(self, name: str, time: int) -> None:  # noqa: B027
         """Block a server's file changes for `time` nanoseconds. Only for backends that fire the `writes` trigger."""
 

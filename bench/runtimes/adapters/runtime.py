@@ -63,7 +63,7 @@ from ..processes.networks.round_trips import RoundTrips
 from ..processes.recorder import Recorder
 from ..processes.timers import Timers
 from ..processes.workspace import Workspace, clean, start_time_of
-from ..runtime import FatalSignal, RuntimeRecord, StoppedProcess
+from ..runtime import FatalSignal, RuntimeRecord, ServerStatus, StoppedProcess
 from .adapter_errors import calling
 from .admin_calls import AdminCalls
 from .backend import CLIENTS, Backend
@@ -300,7 +300,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
 
     def _listen(self, moments: Moments) -> None:
         moments.servers = self._servers
-        moments.is_administering = self._admin.has_unfinished_calls
+        moments.is_administering = self._admin.is_in_progress
         self._backend.listen(moments, lambda: self._events.append(MomentCame()))
 
     def _heal(self) -> None:
@@ -447,12 +447,24 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         for warning in filter(None, (*limits, *self._untested_servers())):
             error.add_note(warning)
 
+    def status(self) -> ServerStatus:
+        status, admin = super().status(), self._admin
+        is_changing = any(server.is_removed or server.joining for server in self._servers.values())
+        is_settling = status.is_settling or is_changing or admin.may_be_in_effect() or self._backend.is_backing_off()
+        return structs.replace(status, is_settling=is_settling, is_administering=admin.is_in_progress())
+
+    def differences(self) -> tuple[Finding, ...]:
+        if not defines(self._database, "differences"):
+            return ()
+        with self._backend.mask.errors():
+            return self._backend.mask.apply(self._final_checks.check_convergence(sorted(self._inbox.keys)))
+
     def findings(self) -> tuple[Finding, ...]:
         """Check the servers after the workload. If a check cannot finish, the run does not pass."""
         mask = self._backend.mask
         with mask.errors():
             failed = self._run_checks(self._database.checks())
-            diverged = self._final_checks.check_convergence(sorted(self._inbox.keys))
+            diverged = self.differences()
             blocked = self._lab_hosts.blocked_calls() if self._is_healed and not self._crashes.has_crashed else ()
             return mask.apply((*failed, *diverged, *blocked))
 

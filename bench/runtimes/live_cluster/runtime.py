@@ -45,7 +45,7 @@ from ..processes.clients.mailbox import Mailbox
 from ..processes.clients.worker import WorkerCode, WorkerLocation
 from ..processes.facts import settings_and_limits
 from ..processes.recorder import Recorder
-from ..runtime import RuntimeRecord
+from ..runtime import RuntimeRecord, ServerStatus
 from .cleanup_client import GUARDIAN_EXITED, GuardianClient
 from .cleanup_process import Guardian
 from .containers.links import ContainerLinks
@@ -264,6 +264,9 @@ class LiveClusterRuntime(BaseRuntime[CommandInjector]):
             *self._notes,
             *self._recorder.warnings,
         )
+
+    def status(self) -> ServerStatus:
+        return ServerStatus(is_settling=bool(self._observers.ongoing_problems(self.now)))
 
     def findings(self) -> tuple[Finding, ...]:
         """Differences in the run's data between the servers, which are compared only if all have recovered."""

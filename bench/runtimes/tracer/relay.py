@@ -102,7 +102,7 @@ class Relay:
         """The first address outside the run that each node has tried to connect to."""
         self.backs_off = False
         """Whether TCP resumes only at its next retransmission after a long partition, instead of immediately."""
-        self.backoffs: list[tuple[int, int]] = []
+        self.backoff_end = 0
         """The start and the end of each retransmission backoff."""
         self.interceptor: Interceptor | None = None
         """It must be set before the first connection."""
@@ -171,8 +171,8 @@ class Relay:
         wire = self._wire(src, dst)
         was_cut = unit in wire.cuts
         wire.restore(unit, self._timers.now)
-        if was_cut and self.backs_off and (end := wire.back_off()):
-            self.backoffs.append((self._timers.now, end))
+        if was_cut and self.backs_off:
+            self.backoff_end = max(self.backoff_end, wire.back_off())
 
     def cut_power(self, node: str) -> None:
         """Make a node silent. Call it after its programs are killed, and before `collect` sees their sockets close."""

@@ -1,0 +1,1 @@
+"""Watches that the system makes progress while faults are injected."""
