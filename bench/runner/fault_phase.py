@@ -260,7 +260,10 @@ class FaultPhase:
             wake = min(wake, self._added[0].time)
         if self._stops or self._armed:
             wake = min(wake, self.clock.limit)
-        return wake if is_probing or self._holds_controller else self.controller.wake(now, wake)
+        if is_probing:
+            return wake
+        wake = min(wake, self.watch.wake)
+        return wake if self._holds_controller else self.controller.wake(now, wake)
 
     @property
     def unreached_faults(self) -> frozenset[int]:

@@ -346,10 +346,10 @@ class Runner:
 
     def _check_progress(self) -> None:
         """Interrupt the workload to probe a system that seems stuck. If a wait is in vain, the ending decides."""
-        suspicion = self._watch.suspicion
-        if suspicion and (probes := self._pool.call_workload(self._recovery.last_probes, suspicion.outage)):
-            self._phase = replace(self._fault_phase, generator=probes)
-        elif self._faults.wait.has_given_up and self._watch.bound is not None:
+        watch = self._watch
+        if watch.suspects(self._now) and (probes := self._pool.call_workload(self._recovery.last_probes, watch.outage)):
+            self._phase = replace(self._fault_phase, generator=probes, awaits_responses=False)
+        elif self._faults.wait.has_given_up and watch.bound is not None:
             self._stop_requests()
 
     def _stop_requests(self) -> None:

@@ -60,7 +60,7 @@ class Clients:
         return call
 
     def next(self, context: Context) -> Step:
-        if not self._unsent:
+        if not self._unsent or self._unsent[0].thread not in context.free:  # The runner may be probing.
             return Wait()
         self.invoked.append(self._unsent.pop(0))
         return self.invoked[-1]

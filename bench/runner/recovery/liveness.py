@@ -312,17 +312,20 @@ class LastProbes:
         self._threads = list(threads)
         self._timeout = timeout
         self._end: int | None = None
+        self._open_count = 0
 
     def next(self, context: Context) -> Step:
         self._end = self._end or context.now + self._timeout
-        if self.is_served or not self._threads or context.now > self._end:
-            return DONE
-        for thread in filter(context.free.__contains__, self._threads):
-            self._threads.remove(thread)
-            return replace(self._probe(), thread=thread, new_client=True)
-        return Wait(self._end + 1)
+        if not self.is_served and context.now <= self._end:
+            for thread in filter(context.free.__contains__, self._threads):
+                self._threads.remove(thread)
+                return replace(self._probe(), thread=thread, new_client=True)
+        is_unfinished = self._open_count or (self._threads and not self.is_served)
+        end = self._end + self._timeout
+        return Wait(end) if is_unfinished and context.now < end else DONE
 
     def update(self, update: Update) -> None:
+        self._open_count += 1 if update.completion is None else -1
         self.is_served |= update.completion is not None and update.completion.outcome == "ok"
 
 

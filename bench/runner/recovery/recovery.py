@@ -305,7 +305,7 @@ class Recovery:
         assert isinstance(attempt.generator, AnyClientProbes)
         if away and attempt.generator.missed:
             last = LastProbes(attempt.generator.current_probe, self._threads, self._test.timeout)
-            yield Phase(PhaseName.AWAY, last, self._deadline)
+            yield Phase(PhaseName.AWAY, last, self._deadline, awaits_responses=False)
             if not last.is_served:
                 since = attempt.generator.since or 0
                 self.violation = self._availability.violation(unit, since, self._last_completed_at)

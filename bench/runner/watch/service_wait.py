@@ -6,7 +6,8 @@ neither operations nor faults. Faults that are active meanwhile end as planned.
 
     a wait begins if                                            and ends when
     clients are unserved in a calm, and a fault is due          a request succeeds
-    clients are unserved for long, or a kill is due             the same
+    the same under other faults, and a blocking one is due      the same
+    clients are unserved for long                               the same
     a client has no response, and a kill is due                 that client has one
     an administrative operation is unfinished in a calm         it has finished
 
@@ -121,7 +122,7 @@ class ServiceWait:
         if family in OPERATIONS and self._watch.bound is not None:
             grace = 0 if self._waits_for_clients else self._patience  # A search aims faults at an operation's steps.
             self._administering_from = min(self._administering_from, self._now + grace)
-        if family in BLOCKING and family not in PERMANENT:
+        if family in BLOCKING and family not in PERMANENT and (unit.nodes or unit.grudge):
             self._blocking[unit.fault.unit] = unit
 
     def fault_is_ending(self, fault_id: int) -> None:
@@ -169,7 +170,7 @@ class ServiceWait:
         if not status.unavailable <= watch.crashed:  # A server that has exited or is degraded needs the next restart.
             return
         is_kill = due is not None and due.family in KILLS
-        is_urgent = is_kill or (due is not None and not watch.has_active_faults)
+        is_urgent = due is not None and (due.family in BLOCKING or not watch.has_active_faults)
         self._awaits_success = self._now >= self._unserved_from + (0 if is_urgent else self._patience)
         if is_kill and self._expects_responses and watch.bound is not None and not status.is_settling:
             overdue = (thread for thread, time in self._overdue_at.items() if time <= self._now)
