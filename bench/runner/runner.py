@@ -445,6 +445,9 @@ class Runner:
             self._outbox.append(Inject(phase.begins))
             self._awaits_runtime = True
         self._has_passed_probes |= phase.name in (PhaseName.FINAL, PhaseName.DONE)
+        if phase.name == PhaseName.DONE:  # After a violation, no response is worth waiting for.
+            self._pool.reset_deadlines(self._now)
+            self._pool.expire(self._now, is_healed=False)
         if phase.name == PhaseName.FINAL:
             self._first_final = self._pool.invoked_count
         if phase.name in AFTER_FINAL and self._first_final_write is None:
