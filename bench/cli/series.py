@@ -10,6 +10,7 @@ until a rerun with default settings confirms it. A run that needs a declaration 
 from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
+from shutil import rmtree
 from time import monotonic
 from typing import Final
 
@@ -146,6 +147,8 @@ class Series:
 
     def _show(self, row: ResultRow) -> None:
         """Count a run and print it if it is listed. Seeds after the one that ends --until-failure are ignored."""
+        if row.warning_dir and (self.failure or row.warnings_of_pass.keys() <= self.tally.warned.keys()):
+            rmtree(row.warning_dir, ignore_errors=True)  # A series on one core would not have saved it.
         if self.failure is not None:
             return
         # Only a search lists unreached handlers, because other series do not vary knobs.

@@ -270,7 +270,7 @@ class RunAnalysis:
             handlers=finished.runtime.handlers,
             files_read=finished.files_read,
             rejected=rejected_operations(finished.summary.exchanges),
-            logs={} if record.grade == "valid" or writer.path else finished.runtime.logs,
+            logs={} if (record.grade == "valid" and not record.warnings) or writer.path else finished.runtime.logs,
         )
         self.has_failed = bool(self.result.found_by)
 

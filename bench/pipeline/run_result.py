@@ -56,7 +56,7 @@ class RunResult:
         files_read: The files of this machine that simulated programs have read.
         rejected: The indices of the operations to which a `store()` responded with an error.
         handlers: For simulated Python nodes, the names of the `reached` and `unreached` message handlers.
-        logs: The lines that each server logged, if the run did not pass and has no directory.
+        logs: The lines that each server logged, if the run has no directory, unless it passed without a warning.
     """
 
     test: Test

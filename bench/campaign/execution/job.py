@@ -11,12 +11,13 @@ An `Investigation` performs the reruns of steps 2 and 3, and collects those that
 
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import replace as changed
 from enum import Enum, auto
 from functools import partial
 from math import inf
 from pathlib import Path
-from shutil import rmtree
+from shutil import copytree, rmtree
 from typing import Final
 
 import msgspec
@@ -66,7 +67,7 @@ from ...search.run_coverage import coverage_of
 from ...search.search_run import SearchRun
 from ...search.strategies import search_run_of
 from ...setup.setup import setup_of
-from ...storage.run_directory import run_path
+from ...storage.run_directory import LOGS, run_path
 from ...time_budget import OutOfTime, TimeBudget
 from ...verdict_guard import VerdictGuard
 from .confirmation import TIME_LIMIT_FACTOR, Confirmation, FailureToConfirm, confirm
@@ -75,7 +76,7 @@ lazy from ...shrinking.shrinker import shrink_to_required_kinds
 lazy from ...shrinking.stored_run import shrink_and_save
 lazy from .code_coverage import traced
 
-OUTAGES_FOLDER: Final = "outages"
+WARNINGS_FOLDER: Final = "warnings"
 OUT_OF_TIME: Final = "the campaign ran out of time"
 
 
@@ -129,6 +130,8 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
     """Whether it reruns a stored test, which gets the search's control runs."""
     runs_dir: str | msgspec.UnsetType = msgspec.UNSET
     """Where a job without a `directory` saves the control runs that explain a failure."""
+    saved_warnings: tuple[str, ...] | msgspec.UnsetType = msgspec.UNSET
+    """The keys of the warnings that have a saved run. If set, a pass with another warning is saved in `runs_dir`."""
     short_test: Test | msgspec.UnsetType = msgspec.UNSET
     """A short run that comes first. It replaces `test` if it fails, and is otherwise only announced."""
     skips_diagnosis: bool | msgspec.UnsetType = msgspec.UNSET
@@ -208,6 +211,7 @@ class _JobRunner:
         self._search_run: SearchRun | None = None
         self._investigation = Investigation(progress=progress, budget=Budget(*job.budget))
         self._confirmation: Confirmation | None = None
+        self._warning_dir: str | msgspec.UnsetType = msgspec.UNSET
         self._set_aside: dict[Origin | None, RunResult] = {}  # a confirmation's first run with each other failure
 
     def execute(self, on_result: Callable[[RunResult], None] | None) -> ResultRow:
@@ -221,7 +225,7 @@ class _JobRunner:
         try:
             with guard:
                 result = self._run_and_localize()
-                self._result = _with_saved_outage(job, result)
+                self._result = self._save_if_warned(result)
                 if job.purpose is JobPurpose.SHRINK:
                     shrink_note = _shrink(job, result, time.monotonic() - self._start_monotonic, self._investigation)
                 elif job.purpose is JobPurpose.FIND_FAULT_KINDS and result.found_by:
@@ -244,6 +248,7 @@ class _JobRunner:
             on_result(result)
         row = replace(
             self._row(result),
+            warning_dir=self._warning_dir,
             others=tuple(_secondary_failure_row(self._job_as_run(), other) for other in other_failures)
             or msgspec.UNSET,
         )
@@ -278,6 +283,20 @@ class _JobRunner:
             search.guess_location()
         search.save(self._rerun_and_save)
         return search.result
+
+    def _save_if_warned(self, result: RunResult) -> RunResult:
+        """Save a passing run with a new warning. A search's run depends on earlier ones, so no seed reproduces it."""
+        job = self._job
+        if job.saved_warnings is msgspec.UNSET or not (job.runs_dir and result.record.warnings):
+            return result
+        if _row(job, result, None).warnings_of_pass.keys() <= {*job.saved_warnings}:
+            return result
+        saved = store(result, run_path(Path(job.runs_dir), WARNINGS_FOLDER, result.test))
+        if result.directory and saved.directory:  # A real-time run has written its logs itself.
+            with suppress(OSError):
+                copytree(result.directory / LOGS, saved.directory / LOGS, dirs_exist_ok=True)
+        self._warning_dir = str(saved.directory) if saved.directory else msgspec.UNSET
+        return changed(result, unwritten=saved.unwritten, interrupted=saved.interrupted)
 
     def _confirm(self, failure: FailureToConfirm, runs_dir: Path | None) -> RunResult:
         """Return the test's run, or else the variation that still has the failure."""
@@ -441,17 +460,6 @@ def _secondary_failure_row(job: Job, result: RunResult) -> RerunRow:
     """Build the row of a rerun that failed differently from the original run."""
     row = replace(_row(job, result, None), directory="", effort=msgspec.UNSET)
     return RerunRow(**asdict(row), of=str(job.number), purpose="second", test=result.test)
-
-
-def _with_saved_outage(job: Job, result: RunResult) -> RunResult:
-    """Save a passing run in which a majority served no client, so that its warning can point to it."""
-    record = result.record
-    runs_dir = Path(job.directory).parent.parent if job.directory else job.runs_dir
-    if not (record.unserved_majority and record.grade == "valid" and runs_dir) or result.directory:
-        return result
-    directory = store(result, run_path(Path(runs_dir), OUTAGES_FOLDER, result.test)).directory
-    warnings = [f"to repeat that outage with logs, run `{replay_command(directory)}`"] if directory else []
-    return changed(result, record=replace(record, warnings=(*record.warnings, *warnings)))
 
 
 def _shrink(job: Job, result: RunResult, elapsed_seconds: float, investigation: Investigation) -> str:

@@ -9,6 +9,7 @@ from splitbrain.nemesis.cluster.suspension_points import STALL
 from splitbrain.nemesis.fault_kinds import FAULT_KINDS
 from splitbrain.nemesis.injection.point_kinds import kind_of
 from splitbrain.nemesis.plan import Plan
+from splitbrain.reports.formatting.normalize import normalize_message
 from splitbrain.reports.formatting.text import variant
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.handlers import HandlerCoverage
@@ -133,6 +134,8 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
     arcs: Arcs | None = None
     assertions: tuple[Assertion, ...] = ()
     run_warnings: tuple[str, ...] = ()
+    warning_dir: str | msgspec.UnsetType = msgspec.UNSET
+    """Where a passing run was saved because it has a new warning."""
     sites: RunCoverage | None = None
     plan: Plan | None = None
     shrinking: str | msgspec.UnsetType = msgspec.UNSET
@@ -261,10 +264,11 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
         return self.plan is None and bool(self.command)
 
     @property
-    def other_warnings(self) -> list[str]:
-        """The run's warnings that are not shown as an ignored failure or as a caveat."""
+    def warnings_of_pass(self) -> dict[str, str]:
+        """A passing run's warnings, except ignored failures and caveats. Similar ones of a system have the same key."""
         reported = {*self.ignored, *(caveat.text for caveat in self.caveats)}
-        return [text for text in self.run_warnings if text not in reported]
+        texts = (text for text in self.run_warnings if self.passed and text not in reported)
+        return {f"{self.system}: {normalize_message(text)}": text for text in texts}
 
     @property
     def is_discardable(self) -> bool:

@@ -14,7 +14,7 @@ from copy import deepcopy
 from dataclasses import replace as changed
 from math import inf
 from pathlib import Path
-from typing import get_args
+from typing import Final, get_args
 
 from msgspec import UNSET
 from msgspec.structs import replace
@@ -41,6 +41,9 @@ from .job import Job
 from .plan import CampaignPlan
 from .row import ResultRow
 
+MAX_SAVED_WARNINGS: Final = 20
+"""A command saves no further passing runs once this many distinct warnings have one."""
+
 
 class SearchJobs:
     """Holds a scheduler for each searched test. `tests` run round-robin, as in a `CampaignPlan`.
@@ -64,6 +67,7 @@ class SearchJobs:
         self._repeats_failures = repeats_failures
         self._failed: set[int] = set()  # the indexes of the tests with a failure, even an unconfirmed one
         self._has_short_runs = {*only} == {*get_args(RunKind)}
+        self._saved_warnings: set[str] = set()
         self._tests = tests
         self._runs_dir = runs
         self._test_count = len(tests) or 1
@@ -93,6 +97,8 @@ class SearchJobs:
 
     def planned(self, job: Job) -> Job:
         """Apply the search's choices to a job, which must be the first ready job of its test."""
+        if self._runs_dir and len(self._saved_warnings) < MAX_SAVED_WARNINGS:
+            job = replace(job, runs_dir=str(self._runs_dir), saved_warnings=tuple(sorted(self._saved_warnings)))
         if not self.setups:
             return job
         if job.number < self._test_count and self._has_short_runs:
@@ -115,6 +121,8 @@ class SearchJobs:
     def on_result(self, row: ResultRow) -> None:
         """Report a finished job to its scheduler."""
         run_number, test_index = divmod(row.number, self._test_count)
+        if row.warning_dir:
+            self._saved_warnings.update(row.warnings_of_pass)
         if row.found_by or row.unconfirmed_failure:
             self._failed.add(test_index)
         if test_index in self._schedulers:

@@ -152,7 +152,7 @@ class Tally:
         self.operations: Counter[str] = Counter()
         """The number of operations in the runs of each system, without their warm-ups."""
         self.warned: dict[str, tuple[int, ResultRow]] = {}
-        """For each system, how many runs passed with a warning, and the first of them in the plan."""
+        """By a warning's key, how many runs passed with it, and the first of them, preferably a saved one."""
         self.passing_examples: dict[str, ResultRow] = {}
         """For each system, the passed run that best shows what was tested."""
         self.caveats = CaveatCounts()
@@ -201,9 +201,9 @@ class Tally:
         self.caveats.add(row)
         for text in row.ignored:
             self.ignored.setdefault((row.system, normalize_message(text)), (row.seed, text))
-        if row.passed and row.other_warnings:
-            runs, example = self.warned.get(row.system, (0, row))
-            self.warned[row.system] = runs + 1, min(example, row, key=lambda each: each.number)
+        for key in row.warnings_of_pass:
+            runs, example = self.warned.get(key, (0, row))
+            self.warned[key] = runs + 1, min(example, row, key=lambda each: (not each.warning_dir, each.number))
         if not row.passed:
             return self._add_to_bucket(row, is_test=True)
         # A run that made the search abandon a setting passed only without it, so its job would not repeat the pass.
@@ -433,6 +433,6 @@ def _run_of(row: ResultRow) -> tuple[object, ...]:
 def _value_as_example(row: ResultRow) -> tuple[int, ...]:
     """Rank a passed run. One that is already saved comes first: it ran in real time, and cannot be rerun."""
     has_failover = bool(row.tested and row.tested.failovers)
-    if row.other_warnings:  # The first of these is printed, and its logs explain the warning.
+    if row.warnings_of_pass:  # A Dask worker cannot save it, and a rerun adds its trace.
         return bool(row.directory), True, -row.number
     return bool(row.directory), False, row.is_from_seed, has_failover, row.faults_hit > 0, not row.caveats, -row.number

@@ -179,12 +179,12 @@ def verdict_line(triage: Triage, spent: str) -> Line:
 
 
 def warning_sentences(tally: Tally) -> Iterator[str]:
-    """Yield the warnings of each system's first passing run that has any."""
-    for system, (runs, example) in sorted(tally.warned.items()):
-        others = f" ({number_of(runs - 1, 'other passing run')} also had warnings)" if runs > 1 else ""
-        name = sanitize_text(tally.name_of(system))
-        for text in example.other_warnings:
-            yield f"warning: {name}, seed {example.seed}: {sanitize_text(text, 1_000)}{others}"
+    """Yield each distinct warning of the passing runs, with one run that has it."""
+    for key, (runs, example) in sorted(tally.warned.items()):
+        others = f" ({number_of(runs - 1, 'other passing run')} also had it)" if runs > 1 else ""
+        saved = f"; saved in {example.warning_dir}" if example.warning_dir else ""
+        name, text = sanitize_text(tally.name_of(example.system)), sanitize_text(example.warnings_of_pass[key], 1_000)
+        yield f"warning: {name}, seed {example.seed}: {text}{others}{sanitize_text(saved, 1_000)}"
 
 
 def listed_groups(triage: Triage) -> list[FailureGroup]:

@@ -72,9 +72,19 @@ def test_the_warnings_of_runs_that_pass_are_shown() -> None:
     for seed, grade in ((3, "valid"), (1, "invalid"), (2, "valid")):
         tally.add(replace(row(seed, grade), run_warnings=(f"{seed} reads were too quick",)))
     assert [line.text for line in totals(tally)] == [
-        "warning: raft, seed 2: 2 reads were too quick (1 other passing run also had warnings)"
+        "warning: raft, seed 2: 2 reads were too quick (1 other passing run also had it)"
     ]
     assert tally.passing_examples["raft"].seed == 2
+
+
+def test_each_distinct_warning_names_its_saved_run() -> None:
+    tally = Tally()
+    tally.add(replace(row(0, "valid"), run_warnings=("n1 is slow",)))
+    tally.add(replace(row(1, "valid"), run_warnings=("n2 is slow", "a storm"), warning_dir="runs/warnings/b"))
+    assert [line.text for line in totals(tally)] == [
+        "warning: raft, seed 1: a storm; saved in runs/warnings/b",
+        "warning: raft, seed 1: n2 is slow (1 other passing run also had it); saved in runs/warnings/b",
+    ]
 
 
 def test_new_failures_are_listed_first_and_known_failures_last() -> None:

@@ -109,7 +109,8 @@ def test_a_passing_run_with_an_unserved_majority_is_saved(tmp_path):
         outage("partition", at="4s", lasts="450ms", shape="isolate"),
     ]
     test = run_store("late-2", schedule=cuts, time="5s").test
-    row = run_job(Job(test=test, runs_dir=str(tmp_path)))
-    [saved] = (tmp_path / "outages").iterdir()
+    row = run_job(Job(test=test, runs_dir=str(tmp_path), saved_warnings=()))
+    [saved] = (tmp_path / "warnings").iterdir()
     assert row.passed
-    assert any(saved.name in warning for warning in row.run_warnings)
+    assert row.warning_dir == str(saved)
+    assert "started" in (saved / "nodes" / "n1.log").read_text()
