@@ -58,7 +58,7 @@ class CrashReporter:
             self._record_exit(server, code, f"{server.name} {event}", is_down=server.must_run)
 
     def handle_failed_start(self, server: Server, message: str, *, is_healing: bool) -> None:
-        """Raise CrashError, unless the server fails during a heal because of a fault or an unreachable host.
+        """Raise CrashError, unless the server fails during a heal because of a fault, its host or its removal.
 
         At the first start, that error blames the setup. A panic in a lab's solution is reported as a crash instead.
         """
@@ -68,7 +68,7 @@ class CrashReporter:
             return
         origin = Origin(CRASH, error="not ready") if code is None else origin_of_exit(code, server.log, since)
         is_explained = may_excuse(self._injector.exit_ignore_reason(server.name), origin)
-        if not (is_healing and (server.unreachable or is_explained)):
+        if not (is_healing and (server.unreachable or server.is_removed or is_explained)):
             raise CrashError(message, origin, server.name, last_log_lines(server))
         server.recorded_exits.add(code)
         if self._injector.is_damaged(server.name):  # A fault has corrupted its files.

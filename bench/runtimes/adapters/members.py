@@ -4,6 +4,7 @@ The injector treats this fault like a kill and a restart. For n3:
 
 1. The "kill" calls `remove`. A peer is asked to remove n3 from the cluster, and n3's processes are then killed.
 2. The "restart" only sets `server.up`. A peer is then asked to add n3, which starts with freshly prepared files.
+   n3 starts before it is added if that takes long, because some clusters add only a server that responds.
 
 Both can take long, so each change is a generator (`_change`) that yields whenever it must wait. `advance` resumes it.
 """
@@ -12,7 +13,7 @@ import threading
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import closing
 from dataclasses import replace
-from itertools import cycle
+from itertools import cycle, takewhile
 from typing import Final
 
 from splitbrain.nemesis.cluster.leader_inference import is_leader
@@ -32,6 +33,8 @@ REQUEST_TIMEOUT_SECONDS: Final = 5.0
 RETRY_DELAY_SECONDS: Final = 0.25
 """Seconds between two attempts."""
 STEP_INTERVAL_NS: Final = 20 * MILLISECOND
+START_DELAY_NS: Final = SECOND
+"""How long a server waits to be added before it starts anyway, and before it starts again after an exit."""
 
 
 class MembershipChanges:
@@ -86,12 +89,14 @@ class MembershipChanges:
 
     def _change(self, server: Server) -> Iterator[None]:
         """Remove, wipe and re-add one server. Yield whenever a step has to wait."""
-        yield from self._request(adapter_calls.remove_member, server, "removed")
+        yield from self._request(adapter_calls.remove_member, server)
         server.end_processes()
         while not server.up:  # The fault has not ended yet.
             yield
 
-        yield from self._request(adapter_calls.add_member, server, "added")
+        adding = self._request(adapter_calls.add_member, server)
+        start_at = self._clock.now + START_DELAY_NS
+        yield from takewhile(lambda _: self._clock.now < start_at, adding)
         server.wipe()
         server.site = replace(server.site, joins=True)
         with calling("prepare", server.name):
@@ -99,30 +104,33 @@ class MembershipChanges:
         while not server.up or server.blocked:  # Another fault has killed or paused it meanwhile.
             yield
 
-        server.is_removed = False
         server.joining = True
-        yield from self._start_until_ready(server)
+        self._start(server.name)
+        restarting = self._restart_until_ready(server)
+        for _ in adding:
+            yield next(restarting)  # A removed server is not polled, and so cannot become ready.
+        server.is_removed = False
+        yield from restarting
         server.joining = False
 
-    def _start_until_ready(self, server: Server) -> Iterator[None]:
-        """Start a joining server, and restart it if it exits, as many do if a fault isolates them while they join."""
-        self._start(server.name)
+    def _restart_until_ready(self, server: Server) -> Iterator[None]:
+        """Restart a joining server if it exits, as many do before they are added, or if a fault isolates them."""
+        started_early = server.is_removed
         while not server.ready:
             if server.up and (code := server.exit_code) is not None:
                 status = describe_exit_code(code)
                 note = f"{server.name} exited {status} while joining the cluster, and was restarted; see its log"
-                if note not in self.notes:
+                if not started_early and note not in self.notes:
                     self.notes.append(note)
-                retry_at = self._clock.now + SECOND
+                retry_at = self._clock.now + START_DELAY_NS
                 while self._clock.now < retry_at or server.blocked:
                     yield
                 if server.up and server.exit_code is not None:
                     self._start(server.name)
+                started_early = server.is_removed
             yield
 
-    def _request(
-        self, adapter_method: Callable[[Adapter, Site, Site], None], server: Server, past_participle: str
-    ) -> Iterator[None]:
+    def _request(self, adapter_method: Callable[[Adapter, Site, Site], None], server: Server) -> Iterator[None]:
         """Ask the other servers in turn, until one has made the change."""
         errors: list[Exception] = []
         peers = [other for other in self._servers.values() if other is not server]
@@ -137,15 +145,15 @@ class MembershipChanges:
                             caller(adapter_method, replace(peer.site, timeout=REQUEST_TIMEOUT_SECONDS), server.site)
                         return
                 except (OSError, Refused, Unknown) as error:
-                    server.not_ready_reason = f"it cannot be {past_participle} by {peer.name}: {error}"
+                    server.not_ready_reason = f"the request to {peer.name} failed: {error}"
                 except Exception as error:
                     errors.append(error)
                     return
                 self._clock.sleep(RETRY_DELAY_SECONDS)
-                if self._closed.is_set():
+                if self._closed.is_set() or server.lost:
                     return
 
-        server.not_ready_reason = f"no other server is ready, so it cannot be {past_participle}"
+        server.not_ready_reason = "no other server is ready for the request"
         is_asking = self._clock.spawn(ask)
         while is_asking():
             yield

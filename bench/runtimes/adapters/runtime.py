@@ -380,7 +380,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         record = RuntimeRecord(
             effects=self.effects,
             facts=self._facts,
-            inconclusive_reason=self._final_checks.inconclusive_reason,
+            inconclusive_reason=self._startup.inconclusive_reason or self._final_checks.inconclusive_reason,
             remark=f"checks passed: {', '.join(checked.passed)}" if checked.passed else "",
             warnings=self._warnings(),
             logs=self._workspace.logs,

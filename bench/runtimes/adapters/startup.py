@@ -8,6 +8,7 @@ from itertools import pairwise
 from splitbrain.errors import ContractError
 from splitbrain.reports.formatting.text import pluralize
 from splitbrain.reports.model.origin import CRASH, Origin
+from splitbrain.reports.model.reason_codes import FAILED_MEMBERSHIP_CHANGE, InconclusiveReason
 from splitbrain.support.units import SECOND, seconds_of
 from splitbrain.systems.database import Adapter, Site
 from splitbrain.systems.groups import adapter_of, defines, reports_roles
@@ -51,6 +52,8 @@ class ClusterStartup:
     ) -> None:
         self.failed_after_start = ""
         """Describes an `after_start` that did not succeed after the faults."""
+        self.inconclusive_reason: InconclusiveReason | None = None
+        """Is set if no server has accepted a membership change. That is no failure: the request may be wrong."""
         self._database = database
         self._backend = backend
         self._servers = servers
@@ -127,6 +130,11 @@ class ClusterStartup:
                         raise ContractError(f"{message}. {self._diagnostics.quote_log(server)}")
                     self.failed_after_start = message  # Not a crash, because the function may be at fault.
                     awaited.remove(server)
+                elif self._clock.now > deadline and server.is_removed:
+                    change, reason = "join" if server.joining else "leave", server.not_ready_reason
+                    message = f"{server.name} could not {change} the cluster within {limit:g} s: {reason}"
+                    self.inconclusive_reason = InconclusiveReason(message, FAILED_MEMBERSHIP_CHANGE)
+                    self._on_failed_start(server, message)
                 elif self._clock.now > deadline:
                     reason = self._diagnostics.describe_not_ready(server)
                     self._on_failed_start(server, f"{server.name} was not ready within {limit:g} s: {reason}")
