@@ -20,7 +20,7 @@ from ..external.declare import DEFAULT_TOLERANCE, MINORITY, deploy, external, re
 from ..knobs import Choice, Knob, require_knobs
 from ..log_patterns import FailOnLog
 from ..system import DEFAULT_LIVENESS_NS, NamedWorkload, System, Tolerance
-from .adapter import CommandLine, StoreAdapter, StoreAdapterWithRoles, Text
+from .adapter import CommandLine, ConvergingStoreAdapter, StoreAdapter, StoreAdapterWithRoles, Text
 from .command import split_command
 from .fields import CLUSTER_FIELDS, SECRET_FIELDS, SERVER_FIELDS, FieldSettings, fields_in, require_known_fields
 from .process import TIMEOUT_NS, LabProcess, Process
@@ -146,6 +146,8 @@ def store(
         client = LabProcess(**vars(client), lab=lab)
     kinds = _request_kinds(client)
     adapter_class = StoreAdapterWithRoles if "status" in kinds else StoreAdapter
+    if isinstance(client, StoreProtocol) and client.converge:
+        adapter_class = ConvergingStoreAdapter
     adapter = adapter_class(
         command=_commands_by_group(command, groups),
         client=client,

@@ -15,7 +15,7 @@ appends. `failure_words` finds words such as "error" and "timeout".
 
 import re
 from abc import ABC, abstractmethod
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from string import punctuation
 from typing import Any, ClassVar, Final, Literal, NamedTuple, Protocol
@@ -33,6 +33,7 @@ from .responses import (
     affirming_patterns,
     extract,
     failure_words,
+    is_extractor,
     is_pattern,
     matches,
     matching_patterns,
@@ -110,6 +111,7 @@ class StoreProtocol:
     unknown: Pattern = ()
     leader: Pattern = ()
     nonvoter: Pattern = ()  # The response to `status` of a server that does not vote.
+    converge: Mapping[str, Extractor] = frozendict()  # The parts of that response that replicas must agree on, by name.
 
     retry: bool = False  # Repeats a changing request whose outcome is unknown. The store must detect duplicates.
 
@@ -125,14 +127,18 @@ class StoreProtocol:
                 )
             if isinstance(pattern, int) and not self.has_status_codes:
                 raise UsageError(f'{name}(): this protocol has no status codes: pass the phrase {field}="{pattern}"')
-        if not (isinstance(self.value, str | re.Pattern | None) or callable(self.value)):
+        if not (self.value is None or is_extractor(self.value)):
             raise UsageError(f'{name}(): value is {self.value!r:.80}: pass a JSON path, or a phrase with "{{value}}"')
         if self.cas and self.mismatch == ():
             raise UsageError(f"{name}(): cas needs `mismatch`, the response to a comparison that fails")
         if bool(self.status) != (self.leader != ()):
             raise UsageError(f"{name}(): pass both `status` (a request) and `leader` (the leader's response to it)")
-        if self.nonvoter != () and not self.status:
-            raise UsageError(f"{name}(): nonvoter is a response to `status`: pass that request, and `leader`")
+        if not isinstance(self.converge, Mapping) or not all(map(is_extractor, self.converge.values())):
+            example = '{"applied index": "applied={value}"}'
+            raise UsageError(f"{name}(): converge is {self.converge!r:.80}: pass a dictionary, as in {example}")
+        if (self.nonvoter != () or self.converge) and not self.status:
+            field = "converge describes" if self.converge else "nonvoter is"
+            raise UsageError(f"{name}(): {field} a response to `status`: pass that request, and `leader`")
         for kind, template in self.templates.items():
             for field in _NEEDED_FIELDS.get(kind, ()):
                 if isinstance(template, str) and f"{{{field}}}" not in template:

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from splitbrain.errors import ContractError
 from splitbrain.support.tracebacks import line_of
-from splitbrain.systems.database import Adapter, Connection, Refused, Site, Unknown
+from splitbrain.systems.database import Adapter, Connection, Difference, Refused, Site, Unknown
 from splitbrain.systems.groups import adapter_of, clients_adapter_of, defines
 from splitbrain.systems.set_up_secrets import Secrets, secrets_in
 
@@ -104,7 +104,8 @@ def add_member(database: Adapter, site: Site, member: Site) -> None:
 
 def failure_message(run_check: Callable[[], str | None]) -> str:
     try:
-        return str(run_check() or "")
+        result = run_check()
+        return result if isinstance(result, Difference) else str(result or "")
     except AssertionError as error:
         return f"{str(error) or 'an assertion failed'} ({line_of(error)})"
 

@@ -4,10 +4,11 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing
 from dataclasses import replace
 
+from splitbrain.errors import UsageError
 from splitbrain.reports.model.reason_codes import InconclusiveReason
 from splitbrain.reports.model.record import Finding
 from splitbrain.support.units import SECOND
-from splitbrain.systems.database import Check, Site
+from splitbrain.systems.database import Check, Difference, Site
 
 from ..crashes.crash import describe_exception
 from . import adapter_calls
@@ -61,7 +62,7 @@ class FinalChecks:
         sites = [
             replace(server.site, timeout=self._convergence_seconds, keys=keys)
             for server in self._servers.values()
-            if server.up
+            if server.up and not (server.is_removed or server.joining)
         ]
         if not sites:
             return ()
@@ -69,9 +70,12 @@ class FinalChecks:
         try:
             with closing(self._backend.caller(sites[0].name)) as call:
                 sentence = call(adapter_calls.differences, sites)
+        except UsageError:
+            raise
         except Exception as error:  # The history is complete, and must still be checked.
             problem = f"the check `differences` did not finish: {describe_exception(error)}"
             self.inconclusive_reason = InconclusiveReason(problem)
             return ()
-        finding = Finding(monitor="convergence", sentence=sentence, node=sites[0].name, time=self._clock.now)
+        node = sentence.server if isinstance(sentence, Difference) else sites[0].name
+        finding = Finding(monitor="convergence", sentence=str(sentence), node=node, time=self._clock.now)
         return (finding,) if sentence else ()

@@ -114,7 +114,7 @@ class InlineWorker:
         return invocation, site and self._with_own_dial(site), *flags
 
     def _with_own_dial(self, sites: Any) -> Any:
-        """Return a copy of a site, or of nested site lists, that connects from this worker's machine."""
+        """Return a copy of a site, or of nested site lists, that connects and waits on this worker's machine."""
         if isinstance(sites, list):
             return [*map(self._with_own_dial, sites)]
-        return replace(sites, dial=cast(Dial, self.machine.dial))
+        return replace(sites, dial=cast(Dial, self.machine.dial), _clock=self.machine)

@@ -22,6 +22,7 @@ from splitbrain.support.units import SECOND
 from splitbrain.systems.database import (
     Adapter,
     ClientExited,
+    Clock,
     Connection,
     Dial,
     ProgramAborted,
@@ -58,13 +59,6 @@ class Connector(Protocol):
     """An `Adapter`, or the client of a cluster that already runs."""
 
     def connect(self, site: Site) -> Connection: ...
-
-
-class Clock(Protocol):
-    """The module `time`, or a virtual clock."""
-
-    def monotonic_ns(self) -> int: ...
-    def sleep(self, seconds: float, /) -> None: ...
 
 
 class Session:
