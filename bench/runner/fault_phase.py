@@ -101,7 +101,7 @@ def build_fault_phase(prepared: PreparedRun, calls: Calls) -> tuple[FaultPhase, 
     phase = FaultPhase(plan, outages, clock, watch, wait, observers, guard)
 
     def waited() -> int:
-        return 0 if has_fixed_length else wait.total
+        return wait.extension
 
     # An explicit number of operations (`is_counted`) or an outage can extend the phase, so its end is not fixed.
     if test.is_counted or any(fault.outage for fault in plan.faults):

@@ -256,7 +256,8 @@ def _ignored_failures(observed: Sequence[Observed], metrics: RunMetrics, *, has_
     for failure in observed:
         if failure.permission and (failure.is_crash or not has_violation):
             yield IGNORED_PREFIX + failure.permission.remark
-    if not _runs_on_other_hosts(metrics.test, metrics.system):
+    has_own_reason = metrics.finished.runtime.inconclusive_reason is not None  # such as a refused membership change
+    if not (_runs_on_other_hosts(metrics.test, metrics.system) or has_own_reason):
         for lost in metrics.finished.summary.lost:
             yield f"{IGNORED_PREFIX}after a fault outside the fault model, {lost}"
 

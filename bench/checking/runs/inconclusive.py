@@ -55,7 +55,8 @@ MIN_APPLICATION_SUCCESSES: Final = 5
 def inconclusive_reasons(run: RunMetrics) -> list[InconclusiveReason]:
     """Return the reasons why the run tested too little, the most basic first."""
     # The faults of the ending are tested by design, so the random ones may have missed.
-    has_tested_fault = any(effect.count for effect in run.after_heal) and run.finished.summary.liveness.met
+    has_ending = not run.test.schedule and any(effect.count for effect in run.after_heal)
+    has_tested_fault = has_ending and run.finished.summary.liveness.met
     reasons = [reason for reason in _reasons(run) if not (has_tested_fault and reason.code in UNTESTED_FAULTS)]
     if run.finished.summary.healed_at is not None and not run.has_fixed_requests and (sentence := no_upgrade(run)):
         reasons.append(InconclusiveReason(sentence, "no-fault-effect", "inert"))

@@ -8,10 +8,10 @@ dead system from a slow one. So their result is a failure that only a declaratio
 from collections import defaultdict
 from typing import Final
 
+from splitbrain.checkers.models.values import on_key
 from splitbrain.checkers.stats import MIN_INVOCATIONS
 from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.family import PERMANENT
-from splitbrain.reports.formatting.text import pluralize
 from splitbrain.reports.model.origin import LIVENESS
 from splitbrain.support.lists import listed
 from splitbrain.systems.traits import has_verified_declaration
@@ -49,12 +49,12 @@ def missed_recovery(run: RunMetrics) -> Observed | None:
 
 
 def last_failures(run: RunMetrics) -> str:
-    """No operation succeeded after the heal, or none of the last ones of a type: a full disk still serves reads."""
+    """No operation succeeded after the heal, or none of the last of a type or key: a full disk still serves reads."""
     if run.finished.summary.liveness.met:
         return ""
     streaks: defaultdict[str, list[Operation]] = defaultdict(list)
     for op in run.operations:
-        for kind in ("operation", op.f):
+        for kind in dict.fromkeys(("", f" {op.f}", f" {op.f}{on_key(op.key)}")):
             if was_served(op):
                 streaks.pop(kind, None)
             else:
@@ -62,14 +62,12 @@ def last_failures(run: RunMetrics) -> str:
     after_heal_count = sum(op.invoked >= run.faults_end for op in run.operations)
     for kind, streak in sorted(streaks.items(), key=lambda item: -len(item[1])):
         may_follow_fault = run.effective_faults and streak[-1].invoked < run.faults_end
-        is_whole_ending = kind == "operation" and len(streak) >= after_heal_count > 0
+        is_whole_ending = not kind and len(streak) >= after_heal_count > 0
         if is_whole_ending or (len(streak) >= MIN_INVOCATIONS and not may_follow_fault):
             advice = "see the server logs"
             if run.effective_faults and not has_verified_declaration(run.system):
                 advice += "; if they need more time to recover, set `liveness`, or raise --timeout"
-            return (
-                f"the system stopped serving, and none of the last {pluralize(len(streak), kind)} succeeded: {advice}"
-            )
+            return f"the system stopped serving{kind}: none of the last {len(streak):,} requests succeeded; {advice}"
     return ""
 
 

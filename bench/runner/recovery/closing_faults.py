@@ -28,6 +28,8 @@ from ..watch.progress_watch import ProgressWatch
 ABSENCES: Final = ("pause", "partition", "kill")
 RESTARTS: Final = ("power", "kill")
 """The fault types for each step, best first."""
+IMPLIED_ABSENCES: Final = {"away": ("pause", "kill"), "stall": ("pause",)}
+"""Other names in `--faults` that select one of the `ABSENCES`. A pause only suspends all threads at once."""
 FOLLOWER_ROUNDS: Final = 2
 """With a whole minority away, that needs every server. More rounds would only cost time in a large cluster."""
 
@@ -37,7 +39,7 @@ class ClosingFaults:
 
     def __init__(self, prepared: PreparedRun, watch: ProgressWatch, units: Mapping[int, Unit]) -> None:
         self._scheduled = [fault for fault in prepared.plan.faults if fault.after_heal]
-        self._families = () if self._scheduled or watch.bound is None else _selected_families(prepared, watch)
+        self._families = () if self._scheduled or watch.bound is None else _selected_families(prepared)
         self._model = prepared.fault_model
         self._groups = prepared.groups
         self._watch = watch
@@ -76,7 +78,8 @@ class ClosingFaults:
     def _absences(self) -> Iterator[Fault]:
         """The groups that declare their availability lose servers together, which saves time."""
         availability = self._watch.availability
-        for family, groups in self._groups_by_family(ABSENCES).items():
+        selected = {*self._families, *(each for name in self._families for each in IMPLIED_ABSENCES.get(name, ()))}
+        for family, groups in self._groups_by_family([name for name in ABSENCES if name in selected]).items():
             rounds_of = [rounds for group in groups if (rounds := self._rounds(group))]
             declared = [rounds for rounds in rounds_of if availability.is_declared(rounds[0])]
             together = [sum(parts, ()) for parts in zip_longest(*declared, fillvalue=())]
@@ -108,7 +111,7 @@ class ClosingFaults:
 
     def _restarts(self) -> Iterator[Fault]:
         """The injector stops only as many of a fault's servers as the fault model allows."""
-        for family, groups in self._groups_by_family(RESTARTS).items():
+        for family, groups in self._groups_by_family([name for name in RESTARTS if name in self._families]).items():
             gone = self._watch.status().unavailable
             remaining = [name for name, group in self._groups.items() if group in groups and name not in gone]
             while remaining:
@@ -120,25 +123,21 @@ class ClosingFaults:
                 remaining = [name for name in remaining if name not in stopped]
 
     def _groups_by_family(self, choices: Sequence[str]) -> dict[str, list[str]]:
-        """Assign each group the first selected fault type that it tolerates."""
+        """Assign each group the first of these fault types that it tolerates."""
         groups: dict[str, list[str]] = {}
         for group in dict.fromkeys(self._groups.values()):
             tolerated = (name for name in choices if tolerates(self._model.tolerance(group), name, self._model))
-            if family := next((name for name in tolerated if name in self._families), ""):
+            if family := next(tolerated, ""):
                 groups.setdefault(family, []).append(group)
         return groups
 
 
-def _selected_families(prepared: PreparedRun, watch: ProgressWatch) -> Collection[str]:
+def _selected_families(prepared: PreparedRun) -> Collection[str]:
     """A running cluster gets only the faults that its planner has announced."""
     test, plan = prepared.test, prepared.plan
     if test.schedule or is_schedule_file(test.faults) or prepared.kind.fault_planner is not None:
         return ()
     families = set(parse(test.faults, prepared.fault_model))
-    if watch.availability.is_requested:
-        families.update(("pause", "kill"))
-    if "stall" in families:  # A pause suspends all threads.
-        families.add("pause")
     if is_swarm(test.faults) and (plan.has_walk or plan.hint) and prepared.system.database is not None:
         families.add("power")  # Walks add it to the default faults.
     return families

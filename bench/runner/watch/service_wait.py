@@ -1,7 +1,7 @@
 """Holds the generated faults back while the system is not working, because the next one could cure it.
 
 For example, a server deadlocks at 2 s, and a kill is due at 2.3 s. The schedule's clock pauses instead, and clients
-send a few extra requests, until one succeeds or `ProgressWatch` reports a violation. A slow start likewise uses up
+send only a few requests, until one succeeds or `ProgressWatch` reports a violation. A slow start likewise uses up
 neither operations nor faults. Faults that are active meanwhile end as planned.
 
     a wait begins if                                            and ends when
@@ -48,6 +48,7 @@ class ServiceWait:
     Attributes:
         since: When the current wait began.
         total: The duration of all waits so far.
+        extension: The part of it by which the fault phase is longer. Only a start extends a time that the user has set.
         slow_starts: For each start that had to be waited for, its time and that of the next success.
         has_given_up: Whether a wait has lasted for two bounds. The run then never waits again.
     """
@@ -55,11 +56,12 @@ class ServiceWait:
     def __init__(self, setup: Setup, watch: ProgressWatch, length: int | None) -> None:
         model = setup.fault_model
         self.since: int | None = None
-        self.total = 0
+        self.total = self.extension = 0
         self.slow_starts: list[tuple[int, int]] = []
         self.has_given_up = False
         self.holds_faults = not (setup.test.schedule or setup.test.requests)  # The user's schedule keeps its times.
         self._watch = watch
+        self._is_open_ended = setup.test.open_ended
         self._waits_for_clients = length is not None
         self._expects_responses = not may_drop_requests(setup.system)
         self._has_long_operations = has_compound_operations(model)  # One may be a whole test suite.
@@ -78,6 +80,10 @@ class ServiceWait:
         """The same for each thread's first request without a timely response."""
         self._awaited_threads: set[int] = set()
         self._awaits_success = False
+
+    @property
+    def is_for_start(self) -> bool:
+        return self._awaits_success and self.since is not None and self._started_at is not None
 
     @property
     def pause(self) -> int:
@@ -103,6 +109,7 @@ class ServiceWait:
     def advance(self, now: int) -> None:
         if self.since is not None:
             self.total += now - self._now
+            self.extension += now - self._now if self._is_open_ended or self.is_for_start else 0
         self._now = now
 
     def decide(self, due: Fault | None) -> None:
@@ -149,7 +156,7 @@ class ServiceWait:
         if not is_served(completion):
             self._unserved_from = min(self._unserved_from, now)
             return
-        if self._awaits_success and self._started_at is not None:
+        if self.is_for_start and self._started_at is not None:
             self.slow_starts.append((self._started_at, now))
         if now < self._unserved_from or op.f not in self._latencies:  # A wait for a fault to end is no latency.
             self._latencies[op.f] = now - op.time
@@ -187,7 +194,7 @@ class ServiceWait:
 
 
 class RequestsWhileWaiting:
-    """The `paced` requests of the fault phase. A wait takes a few from their `source` instead, outside all limits."""
+    """Slows the `paced` requests down during a wait. One for a start takes them from their `source`, beyond limits."""
 
     def __init__(self, wait: ServiceWait, paced: Generator, source: Generator) -> None:
         self._wait = wait
@@ -202,7 +209,7 @@ class RequestsWhileWaiting:
         is_waiting = self._wait.since is not None
         if is_waiting and context.now < self._next_at:
             return Wait(self._next_at)
-        self._last_asked = self._source if is_waiting else self._paced
+        self._last_asked = self._source if self._wait.is_for_start else self._paced
         step = self._last_asked.next(context)
         if is_waiting and isinstance(step, Request):
             self._next_at = context.now + self._wait.pause

@@ -9,6 +9,7 @@ from splitbrain.reports.model.reason_codes import InconclusiveReason
 from splitbrain.reports.model.record import Finding
 from splitbrain.support.units import SECOND
 from splitbrain.systems.database import Check, Difference, Site
+from splitbrain.systems.groups import defines
 
 from ..crashes.crash import describe_exception
 from . import adapter_calls
@@ -64,7 +65,7 @@ class FinalChecks:
             for server in self._servers.values()
             if server.up and not (server.is_removed or server.joining)
         ]
-        if not sites:
+        if not (sites and defines(self._backend.database, "differences")):
             return ()
 
         try:

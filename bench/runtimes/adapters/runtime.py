@@ -454,8 +454,6 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         return structs.replace(status, is_settling=is_settling, is_administering=admin.is_in_progress())
 
     def differences(self) -> tuple[Finding, ...]:
-        if not defines(self._database, "differences"):
-            return ()
         with self._backend.mask.errors():
             return self._backend.mask.apply(self._final_checks.check_convergence(sorted(self._inbox.keys)))
 
