@@ -68,6 +68,9 @@ EXPENSIVE_MOVES: Final = ("blackout", "depend")
 BRIEF_MOVES: Final = ("restart", "blackout")
 BRIEF_FAULTS: Final = 2
 """The moves and crash-point faults of the first run with large values. A full one can cost as much as ten others."""
+SKIP_MOVES: Final[tuple[Move, ...]] = ("fill", "idle", "restart")
+SKIP_FAULTS: Final = 4
+"""The moves and crash-point faults of a run with undeclared time skips. Its new points are those of slow timers."""
 MAY_REST: Final = ("partition", "power", "admin")
 RESTING_RUNS: Final = 3
 """If a move with one of these fault types causes a failure without a crash point, this many runs skip the type.
@@ -80,7 +83,7 @@ A server with a stale read after every partition would otherwise fail in every r
 MIN_CONTROL_OPERATIONS: Final = 40
 """A control run with large values has as many operations as the failed run, and at least this many."""
 OTHER_SEEDS: Final = 2
-"""A run without the move may pass by chance, so this many more seeds are tried before the verdict is unknown."""
+"""A run with small values may pass by chance, so this many more seeds are tried before the verdict is unknown."""
 SIZE_CONTROL_OPERATIONS: Final = 200
 """The operations of a fault-free control run with a walk's sizes. They reach each key several times."""
 

@@ -1,6 +1,6 @@
 """The settings that a search chose for a test (`Test.chosen`), as opposed to those that the user asked for.
 
-A correct system need not support them. So a failure of such a test gets control runs, whichever command runs it.
+A correct system need not support them. So such a test's failure may be unconfirmed, whichever command runs it.
 """
 
 from collections.abc import Iterable, Mapping
@@ -8,8 +8,8 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from splitbrain.nemesis.selection import SWARM
-from splitbrain.reports.model.reason_codes import LARGE_VALUES, SKIPPED_TIME
+from splitbrain.nemesis.selection import SWARM, names_jumps
+from splitbrain.reports.model.reason_codes import CLOCK_JUMP, LARGE_VALUES, SKIPPED_TIME
 from splitbrain.systems.large_values import OPTION
 
 from .defaults import defaults_of
@@ -32,6 +32,9 @@ def with_choices(test: Test, sizes: Iterable[tuple[str, int]] = ()) -> Test:
         names.add(SKIPPED_TIME)
     if aim is not None and aim.enlarges_values:
         names.add(LARGE_VALUES)
+    steps = (test.plan.steps or test.plan.hint) if test.plan else ()
+    if any(verb == "jump" for step in steps for verb, _ in step.split()) and not names_jumps(test.faults):
+        names.add(CLOCK_JUMP)
     return test if names == {*test.chosen} else replace(test, chosen=tuple(sorted(names)))
 
 

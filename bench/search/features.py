@@ -9,7 +9,7 @@ from typing import Final
 from splitbrain.reports.metrics.search_cost import SearchCost
 
 from ..definition.test import Test
-from .risky_settings import LARGE_VALUES, SKIPPED_TIME
+from .risky_settings import LARGE_VALUES, TIME_SKIPS
 from .strategies import STRATEGIES
 
 POWER: Final = "power"
@@ -19,8 +19,8 @@ LARGE_CLUSTER_SIZE: Final = 5
 LABELS: Final[dict[str, str]] = {
     **{kind: strategy.label for kind, strategy in STRATEGIES.items()},
     POWER: "power failures",
-    SKIPPED_TIME.name: SKIPPED_TIME.label,
-    LARGE_VALUES.name: LARGE_VALUES.label,
+    TIME_SKIPS: "skipped time",
+    LARGE_VALUES: "large values",
     LARGE_CLUSTER: f"{LARGE_CLUSTER_SIZE} servers",
 }
 """The name of each feature in messages, in display order."""
@@ -35,9 +35,9 @@ def planned_features(test: Test, effort: SearchCost) -> Iterator[str]:
         if "blackout" in aim.moves:
             yield POWER
         if "idle" in aim.moves:
-            yield SKIPPED_TIME.name
+            yield TIME_SKIPS
         if aim.enlarges_values:
-            yield LARGE_VALUES.name
+            yield LARGE_VALUES
 
 
 def has_large_cluster(effort: SearchCost) -> bool:

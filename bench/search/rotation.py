@@ -32,6 +32,8 @@ class Variant:
     """Whether the walks of Python code have many keys and clients. That slows them, but some bugs need it."""
     servers: int = 0
     """The cluster size, or 0 for the test's. Some bugs need two absent servers, but most show sooner with three."""
+    clock_fault: bool = False
+    """Whether it has undeclared time skips or clock jumps, and little else. Other runs have only declared ones."""
 
 
 RANDOM: Final = Variant("drawn")
@@ -42,6 +44,9 @@ WALK: Final = Variant("walk", knobs="mostly low", appends=True)
 EVEN_WALK: Final = replace(WALK, servers=4)
 """External servers get an even size only if their membership can change."""
 BRIEF_LARGE_VALUES: Final = Variant("aimed", knobs="default", large_values=True, is_brief=True)
+ONLY_SKIPS: Final = Variant("aimed", knobs="default", clock_fault=True)
+ONLY_JUMPS: Final = Variant("walk", knobs="default", clock_fault=True)
+"""These follow the ordinary runs, in which a failure that needs no clock fault is certain."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -67,6 +72,10 @@ class Rotation:
             return self.opening[number]
         return self.independent[number % len(self.independent)]
 
+    def without(self, variant: Variant) -> Rotation:
+        first, later = (tuple(each for each in runs if each != variant) for runs in (self.first, self.later))
+        return replace(self, first=first, later=later)
+
     def first_kinds(self, turns: Mapping[str, int]) -> list[RunKind]:
         """Return the strategies of the first runs that remain after each strategy has had this many turns."""
         kinds = [variant.kind for variant in self.first]
@@ -88,6 +97,8 @@ STORES: Final = Rotation(
         Variant("drawn", knobs="default"),
         BRIEF_LARGE_VALUES,
         replace(WALK, servers=5),
+        ONLY_SKIPS,
+        ONLY_JUMPS,
     ),
     later=(Variant("aimed", appends=True), Variant("aimed", large_values=True), RANDOM_APPENDS, RANDOM),
     # Most storage bugs show in the first few crash-point runs, but other bugs take hundreds of steps.
@@ -104,6 +115,8 @@ STORES_WITHOUT_FAILOVER: Final = Rotation(
         Variant("drawn", knobs="default"),
         BRIEF_LARGE_VALUES,
         Variant("aimed", appends=True),
+        ONLY_SKIPS,
+        ONLY_JUMPS,
     ),
     later=(Variant("aimed", large_values=True), replace(WALK, appends=False), RANDOM_APPENDS, RANDOM),
     shares={"walk": 1.25, "aimed": 1, "drawn": 1, "stall": 1.5},
@@ -111,7 +124,10 @@ STORES_WITHOUT_FAILOVER: Final = Rotation(
 """Single servers and leaderless stores. Most of their bugs are at crash points."""
 
 APPLICATIONS: Final = Rotation(
-    later=(RANDOM, RANDOM_LOW_KNOBS, RANDOM, Variant("aimed"), Variant("aimed"), Variant("aimed", large_values=True)),
+    later=(
+        *(RANDOM, RANDOM_LOW_KNOBS, RANDOM),
+        *(Variant("aimed"), Variant("aimed"), Variant("aimed", large_values=True), ONLY_SKIPS),
+    ),
     shares={"aimed": 1, "drawn": 1, "stall": 1.5},
 )
 """Applications begin with random faults, because their other runs are charged extra (cost_accounting.py)."""

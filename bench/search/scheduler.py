@@ -31,10 +31,11 @@ from ..walks.abilities import abilities_of
 from . import rotation, sizes
 from .cost_accounting import WorkLedger
 from .coverage_table import CoverageTable, SearchPosition
+from .crash_points.planning import needs_skip_runs
 from .rotation import RANDOM, Rotation, Variant
 from .search_strategy import PlannedRun, SearchState
 from .strategies import STRATEGIES
-from .walks import is_store
+from .walks import is_store, needs_jump_runs
 
 
 def kinds_of(setup: Setup) -> tuple[RunKind, ...]:
@@ -54,6 +55,10 @@ def rotation_of(setup: Setup) -> Rotation:
         schedule = rotation.APPLICATIONS
     else:
         schedule = rotation.STORES if _has_failovers(setup) else rotation.STORES_WITHOUT_FAILOVER
+    if not needs_skip_runs(setup):
+        schedule = schedule.without(rotation.ONLY_SKIPS)
+    if not needs_jump_runs(setup):
+        schedule = schedule.without(rotation.ONLY_JUMPS)
     if lab is None or setup.test.faults != SWARM:
         return schedule
     return changed(schedule, shares={"drawn": 1, "walk": lab.churn_share, "stall": lab.suspension_share})

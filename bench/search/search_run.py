@@ -32,7 +32,7 @@ from ..runner.replay_command import command
 from ..storage.run_directory import run_path
 from ..time_budget import OutOfTime, TimeBudget
 from .cost_accounting import work_of
-from .risky_settings import Run
+from .risky_settings import CLOCK_FAULTS, Run
 from .run_coverage import coverage_of
 
 CONTROL_RUNS_FOLDER: Final = "excused"
@@ -166,6 +166,8 @@ class SearchRun(ABC):
 
     def _conclude(self, result: RunResult, *warnings: str) -> None:
         """Set the result of `execute`. An unconfirmed failure replaces any run that would let the command pass."""
+        if clock_fault := CLOCK_FAULTS.get(result.record.reason_code):
+            self._avoid(clock_fault)
         if self.unconfirmed and permits_pass(result.record):
             result = changed(self.unconfirmed.pop(0), interrupted=result.was_stopped)
         self._set_result(result, *warnings)

@@ -4,13 +4,13 @@ from typing import Final
 
 from splitbrain.nemesis.plan import Plan
 from splitbrain.reports.metrics.search_cost import RunKind, SearchCost
+from splitbrain.reports.model.reason_codes import LARGE_VALUES
 
 from ..definition.choices import chosen_sizes, stands_for_walks
 from ..definition.test import Test
 from .crash_points.strategy import CrashPointInjection
 from .random_strategy import RandomFaults
 from .resized_run import ResizedRun
-from .risky_settings import RISKS
 from .search_run import SearchRun
 from .search_strategy import SearchStrategy
 from .suspension.strategy import ThreadSuspension
@@ -38,9 +38,9 @@ def strategy_name(plan: Plan | None) -> RunKind:
 
 
 def controls_of(test: Test) -> type[SearchRun] | None:
-    """Return the class that runs a stored test with its control runs, or None if the search chose nothing risky."""
+    """Return the class that runs a stored test with its control runs, or None if it needs none."""
     if stands_for_walks(test):
         return STRATEGIES["walk"].search_run
-    if any(risk.code in test.chosen for risk in RISKS):
+    if LARGE_VALUES in test.chosen:
         return STRATEGIES["aimed"].search_run
     return ResizedRun if chosen_sizes(test) else None

@@ -1,13 +1,12 @@
 """The search strategy that runs walks (bench/walks/). A walk that fails is repeated, and stored, as its recording."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from typing import Final
 
 from msgspec.structs import replace
 
-from splitbrain.reports.formatting.text import truncate_text
+from splitbrain.nemesis.selection import names_jumps
 from splitbrain.reports.metrics.search_cost import SearchCost
-from splitbrain.reports.model import reason_codes
 from splitbrain.reports.model.failure import underlying_failure
 from splitbrain.reports.model.pass_rule import permits_pass
 from splitbrain.support.units import SECOND
@@ -18,21 +17,20 @@ from ..definition.catalogue import is_users
 from ..definition.choices import DENSE_WALKS, without_choices
 from ..definition.recorded_walk import with_steps
 from ..definition.test import Test
-from ..pipeline.run import RunResult
 from ..runner.requests.read_only import reads_of
 from ..runner.requests.scenario import plain_writes
 from ..setup.setup import Setup, setup_of
 from ..shrinking.recordings import recordings
-from ..walks.abilities import abilities_of
+from ..walks.abilities import Abilities, abilities_of
 from ..walks.planning import draw_steps, has_faults
-from ..walks.translation import steps_of
+from ..walks.themes import JUMPS
 from . import sizes
 from .cost_accounting import work_of
 from .crash_points.planning import leaves_faults_open
 from .knob_choice import draw_knobs, open_knobs, with_knobs, without_knobs
 from .resized_run import ResizedRun
+from .risky_settings import CLOCK_JUMPS
 from .run_coverage import pairs_of
-from .search_run import MAX_QUOTED_CHARS
 from .search_strategy import PlannedRun, SearchState, SearchStrategy
 
 STEPS_OF_PROGRAMS, STEPS_OF_NODES = 30, 50
@@ -41,9 +39,8 @@ MAX_LENGTH_FACTOR: Final = 4
 """Servers that take seconds to start get longer walks: once as many steps more for each second."""
 WALKS_OF_NODES, WALKS_OF_SERVICES = 16, 2
 """The walks in one run of a search. Those of external programs are one run each."""
-JUMP: Final = "jump"
-JUMPS_EVERY: Final = 2
-"""One walk of external programs in this many has clock jumps, because they may leave its failure unconfirmed."""
+STEPS_WITH_JUMPS: Final = 20
+"""The length of a walk that tests undeclared clock jumps."""
 
 
 class WalkRun(ResizedRun):
@@ -68,7 +65,7 @@ class WalkRun(ResizedRun):
         """Each walk draws its own knobs, because a short search has only a few of these runs."""
         test = without_choices(without_knobs(test, self.knobs), DENSE_WALKS)
         setup = setup_of(test)
-        groups, knobs = abilities_of(setup), open_knobs(setup)
+        groups, knobs = _ordinary_abilities(setup), open_knobs(setup)
         count = WALKS_OF_SERVICES if setup.fault_model.sockets else WALKS_OF_NODES
         random = stream(test.seed, "nemesis", "walk")
         for number in range(count):
@@ -88,37 +85,6 @@ class WalkRun(ResizedRun):
                 self._set_result(rerun, *self._advice(rerun))
                 return
 
-    def _decide(self, result: RunResult) -> None:
-        if result.record.reason_code == reason_codes.CLOCK_JUMP:
-            self._decide_without_jumps(result)
-        elif has_tested_little(result):
-            self._fall_back_to_random_faults(result)
-        else:
-            super()._decide(result)
-
-    def _decide_without_jumps(self, result: RunResult) -> None:
-        """The system may rely on its clocks. A failure that also occurs without jumps is certain."""
-        self._set_result(result)
-        for test in _without_jumps(result):
-            if (control := self._investigation.control(test)).found_by:
-                super()._decide(control)
-                return
-        self._avoid(JUMP)
-        self._conclude(result)
-
-    def _fall_back_to_random_faults(self, result: RunResult) -> None:
-        random_test = replace(sizes.with_default_sizes(result.test, dict(self.effort.sizes)), plan=None)
-        is_larger = random_test.servers != result.test.servers
-        self._avoid("servers" if is_larger else "walk")
-        dropped = f"runs with {result.test.servers} servers" if is_larger else "walks"
-        reason = truncate_text(result.record.sentence, MAX_QUOTED_CHARS)
-        self._notes.append(
-            f"a walk was inconclusive ({reason}), so the search continues without {dropped}. "
-            f"Run again: {self._save_control(result)}"
-        )
-        self.effort = SearchCost("drawn")
-        self._conclude(self._record_coverage(self._run(random_test)))
-
 
 class Walks(SearchStrategy):
     label = "walks"
@@ -137,12 +103,13 @@ class Walks(SearchStrategy):
         chosen = sizes.for_walk(setup, state.variant, state.fixed)
         setup = setup.with_changes(**chosen)
         test = setup.test
-        if setup.is_traced:
-            random = stream(test.seed, "nemesis", "walk")
+        random = stream(test.seed, "nemesis", "walk")
+        if state.variant.clock_fault and CLOCK_JUMPS not in state.ledger.avoided:
+            groups = {name: group for name, group in abilities_of(setup).items() if "clock.jump" in group.selected}
+            test = with_steps(test, draw_steps(groups, STEPS_WITH_JUMPS, test.seed, random, [JUMPS]))
+        elif setup.is_traced:
             length = round(STEPS_OF_PROGRAMS * min(1 + state.ledger.first_start / SECOND, MAX_LENGTH_FACTOR))
-            has_jumps = JUMP not in state.ledger.avoided and state.earlier_runs % JUMPS_EVERY == 1
-            groups = abilities_of(setup, without=() if has_jumps else ["clock.jump"])
-            test = with_steps(test, draw_steps(groups, length, test.seed, random))
+            test = with_steps(test, draw_steps(_ordinary_abilities(setup), length, test.seed, random))
         return PlannedRun(test, SearchCost("walk", tuple(chosen.items())))
 
 
@@ -157,18 +124,15 @@ def is_store(setup: Setup) -> bool:
     return not system.fault_model.application or not (has_checks or is_users(setup.test.workload))
 
 
-def has_tested_little(result: RunResult) -> bool:
-    """Return whether the run is inconclusive although the system recovered. Without recovery, the verdict stands."""
-    healed_at = result.record.healed_at
-    if result.grade not in ("vacuous", "inert") or healed_at is None:
-        return False
-    if not permits_pass(result.record):  # A run with other faults could pass, and hide the problem.
-        return False
-    if result.record.tested and result.record.tested.unrecovered:
-        return False
-    after_faults = [op for op in result.history.operations if op.invoked >= healed_at]
-    # Recovered: each operation type that was tried after the faults had an attempt without an error.
-    return {op.f for op in after_faults} == {op.f for op in after_faults if op.outcome == "ok" or not op.error}
+def needs_jump_runs(setup: Setup) -> bool:
+    """Whether clocks may jump, but only in walks of their own, because that may make a correct system fail."""
+    is_undeclared = any(each.clock_jumps is None for each in setup.fault_model.groups.values())
+    is_selected = any("clock.jump" in group.selected for group in abilities_of(setup).values())
+    return is_undeclared and is_selected and not names_jumps(setup.test.faults)
+
+
+def _ordinary_abilities(setup: Setup) -> Mapping[str, Abilities]:
+    return abilities_of(setup, without=["clock.jump"] if needs_jump_runs(setup) else ())
 
 
 def _leaves_requests_open(setup: Setup) -> bool:
@@ -183,18 +147,3 @@ def _leaves_requests_open(setup: Setup) -> bool:
         return False
     calls = workload.calls_of(test)
     return bool(reads_of(workload, calls) and plain_writes(calls))
-
-
-def _without_jumps(result: RunResult) -> Iterator[Test]:
-    """Yield the walk's recording with jumps of size 0, and then its steps without jumps.
-
-    A server that ignores its clock runs the first one in the same way. One that seeds its timers with it does not.
-    """
-    for recording in recordings(result)[:1]:
-        plan = recording.plan
-        assert plan is not None
-        faults = tuple(replace(fault, delay=1) if fault.family == "clock.jump" else fault for fault in plan.faults)
-        yield replace(
-            recording, plan=replace(plan, faults=faults, hint=tuple(step.without(JUMP) for step in plan.hint))
-        )
-    yield with_steps(result.test, tuple(step.without(JUMP) for step in steps_of(result.plan)))

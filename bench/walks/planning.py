@@ -1,7 +1,7 @@
 """Draws the steps of a walk from the themes that a system allows."""
 
 from bisect import bisect
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import accumulate, product
 from math import ceil
 from random import Random
@@ -21,7 +21,9 @@ MIN_WEIGHT_FACTOR: Final = 0.2
 GOLDEN_RATIO: Final = (1 + 5**0.5) / 2
 
 
-def draw_steps(groups: Mapping[str, Abilities], count: int, number: int, random: Random) -> tuple[WalkStep, ...]:
+def draw_steps(
+    groups: Mapping[str, Abilities], count: int, number: int, random: Random, themes: Sequence[Theme] = THEMES
+) -> tuple[WalkStep, ...]:
     """Draw the walk with this `number`. It uses only the fault types that the test selects and its groups tolerate.
 
     The themes of consecutive walks are spread evenly, because a short search would otherwise miss some by chance.
@@ -31,9 +33,9 @@ def draw_steps(groups: Mapping[str, Abilities], count: int, number: int, random:
     steps = []
     for style in range(number * styles, (number + 1) * styles):
         [name] = random.choices(names, [len(groups[name].members) ** 2 for name in names])
-        themes = [theme for theme in THEMES if _allows(groups[name], theme.needs)]
-        bounds = [*accumulate(theme.share["routing" not in groups[name].traits] for theme in themes)]
-        theme = themes[bisect(bounds, style * GOLDEN_RATIO % 1 * bounds[-1])]
+        allowed = [theme for theme in themes if _allows(groups[name], theme.needs)]
+        bounds = [*accumulate(theme.share["routing" not in groups[name].traits] for theme in allowed)]
+        theme = allowed[bisect(bounds, style * GOLDEN_RATIO % 1 * bounds[-1])]
         for moves in _style(theme, groups[name], random):
             steps.append(WalkStep(moves, random.getrandbits(20), name if len(groups) > 1 else ""))  # noqa: PERF401
     return tuple(steps[:count])

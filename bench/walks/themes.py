@@ -275,6 +275,18 @@ HOT_KEY: Final = Theme(
 )
 """Reads overtake a write, which exposes a quorum read that does not write its value back."""
 
+JUMPS: Final = Theme(
+    share=(1, 1),
+    needs="jump all",
+    slots=(
+        {
+            "heal, serve, jump all, read leader, requests 3, rest": 1,
+            "heal, serve, isolate leader, jump all, serve, read victim, linger": 1,  # Its lease may outlast its term.
+        },
+    ),
+)
+"""The only theme of a walk that tests undeclared clock jumps. Other faults would make its failure ambiguous."""
+
 THEMES: Final = (
     *(COMPOUND, CATCH_UPS, DAMAGED_FILES, CUT_LINKS, ADMINISTRATION, FAILOVERS, DIVERGED_LOGS, TRAPPED_CLIENTS),
     *(RECOVERIES, RETRIES, LOST_QUORUMS, COMPETING_LEADERS, FORGOTTEN_ELECTIONS, STALE_MESSAGES, LOSSY, HOT_KEY),

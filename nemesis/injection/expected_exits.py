@@ -28,20 +28,11 @@ def follows_time_skip(server: str, effects: Sequence[Effect], now: int) -> bool:
     return any(effect.family == "idle" and (effect.started or 0) >= last_kill_time for effect in recent)
 
 
-def fault_explaining_exit(server: str, effects: Sequence[Effect], untolerated_ids: Container[int], now: int) -> str:
-    """Return the type of the fault that explains the server's exit, or "".
-
-    `untolerated_ids` are the faults beyond the model. A time skip counts only if the run had no other fault,
-    because only then is it certain to be the cause.
-    """
-    non_skips = [effect for effect in effects if effect.family != "idle"]
-    if not non_skips:
-        return "idle" if follows_time_skip(server, effects, now) else ""
+def fault_explaining_exit(server: str, effects: Sequence[Effect], untolerated_ids: Container[int]) -> str:
+    """Return the type of the fault beyond the model (`untolerated_ids`) that explains the server's exit, or ""."""
     last_kill_time = _last_kill_time(server, effects)
-    return next(
-        (effect.family for effect in non_skips if effect.unit in untolerated_ids and _outlasts(effect, last_kill_time)),
-        "",
-    )
+    untolerated = (effect for effect in effects if effect.unit in untolerated_ids and effect.family != "idle")
+    return next((effect.family for effect in untolerated if _outlasts(effect, last_kill_time)), "")
 
 
 def _last_kill_time(server: str, effects: Sequence[Effect]) -> int:

@@ -229,7 +229,7 @@ class FaultInjector:
             return "idle"
         on_server = (effect for effect in effects if name in effect.targets)
         untolerated = {effect.unit for effect in on_server if not tolerates(tolerance, effect.family, self._model)}
-        family = fault_explaining_exit(name, effects, untolerated | self._units_exceeding_model, self._time.now)
+        family = fault_explaining_exit(name, effects, untolerated | self._units_exceeding_model)
         return family or (DISK_ERRORS if self._lifecycle.has_had_disk_error(name) else "")
 
     def roles(self) -> dict[str, str]:

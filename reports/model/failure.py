@@ -41,9 +41,7 @@ MAX_TERM_WORDS: Final = 3
 
 IGNORED_PREFIX: Final = "ignored: "
 """The label of the warnings in `RunRecord.ignored`."""
-CONTROL_PENDING_WARNING: Final = (
-    "the search skipped time or used larger sizes, and no rerun has ruled that out as the cause"
-)
+CONTROL_PENDING_WARNING: Final = "the search used larger sizes, and no rerun has ruled that out as the cause"
 """The warning for the doubt `control-pending`."""
 
 

@@ -23,7 +23,7 @@ STORE = "compacting_store:system"
 SITES = ("create new", "remove log", "rename new to data", "truncate index")
 READS = {"valid": 2, "lost write": None, "value nobody wrote": 99, "crash": 2, "hang": 2, "crash and lost write": None}
 """For each outcome, the answer to the last reads."""
-FAMILIES = {"idle": "idle", "restart": "kill", "blackout": "power", "oversleep": "kill"}
+FAMILIES = {"idle": "idle", "restart": "kill", "blackout": "power"}
 RUN = import_module("splitbrain.bench.pipeline.run")
 
 

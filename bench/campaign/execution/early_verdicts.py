@@ -1,6 +1,6 @@
 """Tracks the failures of running jobs. They are reported immediately, and count even if the job never finishes.
 
-A job keeps running after its failure, to locate and trace it. A search may have skipped time or enlarged values, which
+A job keeps running after its failure, to locate and trace it. A search may have added servers or enlarged values, which
 can break a correct system. A *control run* without those settings then decides whether the failure counts.
 """
 
@@ -42,7 +42,7 @@ def is_certain(row: ResultRow) -> bool:
 def early_sentence(row: ResultRow) -> str:
     if is_certain(row):
         return f"{verdict_label(row.grade):8} {row.seed_label}  {row.sentence}"
-    return f"{row.seed_label}: {row.sentence}; rerunning with default timing and sizes to confirm"
+    return f"{row.seed_label}: {row.sentence}; rerunning with default sizes to confirm"
 
 
 def logs_notice(run_directory: Path) -> str:

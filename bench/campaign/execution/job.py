@@ -323,7 +323,7 @@ class _JobRunner:
         """Run a test for the search. After a failure, this is a control run without the search's risky settings."""
         if self._short_result is not None and self._short_result.test == test:  # It has run already.
             return self._short_result
-        result = run(test, None, self._progress_of("without skipped time or larger sizes"), Budget(*self._job.budget))
+        result = run(test, None, self._progress_of("with default sizes"), Budget(*self._job.budget))
         self._add_handlers(result.handlers)
         return result
 

@@ -6,7 +6,7 @@ from splitbrain.reports.metrics.search_cost import OLD_WALKS, SearchCost
 from splitbrain.systems import large_values
 
 from ...search.features import LARGE_CLUSTER, POWER, has_large_cluster
-from ...search.risky_settings import LARGE_VALUES, SKIPPED_TIME
+from ...search.risky_settings import LARGE_VALUES, TIME_SKIPS
 from ..execution.row import ResultRow
 
 
@@ -26,8 +26,8 @@ class TriedFeatures:
         if effort.kind != "drawn" or fault_types:
             self.names.add("walk" if effort.kind in OLD_WALKS else effort.kind)
         self.steps += effort.scenes + effort.steps
-        self.names |= fault_types & {POWER, SKIPPED_TIME.name}
+        self.names |= fault_types & {POWER, TIME_SKIPS}
         if (large_values.OPTION, "large") in row.options:
-            self.names.add(LARGE_VALUES.name)
+            self.names.add(LARGE_VALUES)
         if has_large_cluster(effort) and ("servers", row.servers) in effort.sizes:  # A refused size is reset.
             self.names.add(LARGE_CLUSTER)

@@ -38,7 +38,7 @@ def observed_failures(run: RunMetrics, verdicts: Sequence[Verdict], findings: Se
         startup = Explanation(reason_codes.EARLY_TEST_FAILURE, f"{sentence}; {advice}")
         observed.append(Observed(sentence, program.f, explanations=(startup,)))
     if unrecovered := missed_recovery(run):
-        jump = _undeclared_jump(summary.ended_at, unrecovered.sentence, run)
+        jump = _chosen_jump(summary.ended_at, unrecovered.sentence, run)
         observed.append(replace(unrecovered, explanations=(*jump, *unrecovered.explanations)))
     return observed
 
@@ -46,10 +46,10 @@ def observed_failures(run: RunMetrics, verdicts: Sequence[Verdict], findings: Se
 def _observed(source: FailureSource, sentence: str, run: RunMetrics) -> Observed:
     failure = failure_from(source, run.finished.history, run.finished.summary.ended_at)
     explanations = (
-        *_undeclared_jump(failure.time, sentence, run),
+        *_chosen_jump(failure.time, sentence, run),
         *_recorded_explanations(source, run),
         *refused_move_explanations(failure, run),
-        *_scheduled_expiry(failure, sentence, run),
+        *_time_skip(failure, sentence, run),
         *_incomplete_heal(failure, run),
     )
     return Observed(sentence, failure.name, isinstance(source, Crash), failure.origin.is_bug_signal, explanations)
@@ -85,9 +85,8 @@ def _of_exit(crash: Crash, run: RunMetrics) -> Explanation:
         remark = f"during a disk stall, which may trigger the declared watchdog, {exits}"
         return Explanation(reason_codes.DISK_STALL_EXIT, question, remark, run.tolerance_of(crash.node).watchdog)
     if crash.excuse == "idle":
-        question = f"after skipped time, {crash.sentence}; {ExpiryDeclarations(run.setup).advice()}"
         remark = f"after skipped time, which may trigger the declared expiry, {exits}"
-        return Explanation(reason_codes.SKIPPED_TIME, question, remark, run.tolerance_of(crash.node).expiry)
+        return Explanation(remark=remark, is_declared=run.tolerance_of(crash.node).expiry is True)
     if crash.excuse == DISK_ERRORS:
         is_deliberate = not re.search(GO_RUNTIME_ERROR, crash.origin.reason if crash.origin else "")
         return Explanation(remark=f"after its disk errors, as `disk_errors` allows, {exits}", is_declared=is_deliberate)
@@ -95,8 +94,10 @@ def _of_exit(crash: Crash, run: RunMetrics) -> Explanation:
     return Explanation(remark=remark, is_declared=True, covers_bug_signals=crash.excuse == "corruption")
 
 
-def _undeclared_jump(time: int, sentence: str, run: RunMetrics) -> Iterator[Explanation]:
-    """Explain a failure at `time` by an earlier jump of a clock on which the system may rely."""
+def _chosen_jump(time: int, sentence: str, run: RunMetrics) -> Iterator[Explanation]:
+    """Explain a failure at `time` by an earlier, undeclared jump that the search chose. A user's jump is declared."""
+    if reason_codes.CLOCK_JUMP not in run.test.chosen or run.test.beyond_tolerance:
+        return
     begun = {effect.unit for effect in run.finished.effects if effect.started is not None and effect.started <= time}
     jumps = (
         (run.tolerance_of(server), abs(amount))
@@ -104,7 +105,7 @@ def _undeclared_jump(time: int, sentence: str, run: RunMetrics) -> Iterator[Expl
         if unit.fault.family == "clock.jump" and unit.fault.unit in begun
         for server, amount in zip(unit.nodes, unit.amounts, strict=True)
     )
-    if not run.test.beyond_tolerance and any(each.clock_jumps is None and size > each.jump for each, size in jumps):
+    if any(each.clock_jumps is None and size > each.jump for each, size in jumps):
         advice = (
             f"declare `{declaration_with(run.setup, clock_jumps=True)}` to count this as a failure, "
             f"or `{declaration_with(run.setup, clock_jumps=False)}` if the system relies on its wall clock"
@@ -112,18 +113,23 @@ def _undeclared_jump(time: int, sentence: str, run: RunMetrics) -> Iterator[Expl
         yield Explanation(reason_codes.CLOCK_JUMP, f"after a clock jump, {sentence}; {advice}")
 
 
-def _scheduled_expiry(failure: Failure, sentence: str, run: RunMetrics) -> Iterator[Explanation]:
-    """Explain a failure after a schedule of only time skips, if the system declares expiry.
+def _time_skip(failure: Failure, sentence: str, run: RunMetrics) -> Iterator[Explanation]:
+    """Explain a failure by an earlier time skip. The declaration decides if the search chose the skip.
 
-    The declaration alone does not let the run pass, because no rerun without the skips could pass in its place.
+    It does not let a test pass that was written to find something else: a schedule of only skips, or a crash point.
     """
-    aim = run.test.plan.aim if run.test.plan else None
-    is_scheduled = aim is None or aim.most == 0  # The latter is a search's control run, which has no crash points.
     effects = run.finished.effects
-    if not is_scheduled or {effect.family for effect in effects} != {"idle"}:
+    earlier = [effect for effect in effects if effect.started is not None and effect.started <= failure.time]
+    if not any(effect.family == "idle" for effect in earlier):
         return
-    follows_skip = any(effect.started is not None and effect.started <= failure.time for effect in effects)
-    if follows_skip and ExpiryDeclarations(run.setup).permits([failure]):
+    declarations = ExpiryDeclarations(run.setup)
+    is_declared = declarations.permits(failure)
+    is_chosen = reason_codes.SKIPPED_TIME in run.test.chosen
+    if is_chosen and not (is_declared and any(effect.place for effect in earlier)):
+        question = f"after skipped time, {sentence}; {declarations.advice()}"
+        remark = f"after skipped time, which may trigger the declared expiry, {sentence}"
+        yield Explanation(reason_codes.SKIPPED_TIME, question, remark, is_declared)
+    elif is_declared and (is_chosen or all(effect.family == "idle" for effect in effects)):
         advice = "the declared `expiry` may explain this, so this run needs shorter `idle` faults or none"
         yield Explanation(reason_codes.SKIPPED_TIME, f"after skipped time, {sentence}; {advice}")
 

@@ -68,7 +68,6 @@ class CrashPointController(SteppedController):
         """When a fault last began or ended."""
         self._power_fails_at = NEVER
         """The end of the current disk stall."""
-        self._may_idle = True
         self._begun_moves = 0
         self._operations = sorted(model.admin)
         self._random = stream(test.seed, "nemesis", "maintenance")
@@ -108,12 +107,6 @@ class CrashPointController(SteppedController):
             self._under_load = None
             self._requests.read_all()
 
-    def crashed(self, ignore_reason: str) -> None:
-        """Stop skipping time if a skip made a server exit. That server has a deadline, and would exit every time."""
-        if ignore_reason == "idle":
-            self._may_idle = False
-        super().crashed(ignore_reason)
-
     # The sequence of moves
 
     def _run_steps(self) -> Steps:
@@ -133,7 +126,7 @@ class CrashPointController(SteppedController):
         A final restart shows damage that a server notices only when it reads its files again.
         """
         selector = self.selector
-        repeated = [move for move in self._aim.moves if move != FINAL_MOVE]
+        repeated = [move for move in self._aim.moves if move in _MOVES and move != FINAL_MOVE]
         for _ in range(MAX_MOVE_ROUNDS if self._aim.most else 1):
             faults_before = len(selector.faults)
             yield from (move for move in repeated if not (selector.faults and selector.is_done))
@@ -204,28 +197,7 @@ class CrashPointController(SteppedController):
 
     def _idle(self) -> Steps:
         """Skip time, so that the slow timers of snapshots, purges and checkpoints fire."""
-        if self._may_idle:
-            self._inject(family="idle", delay=TIME_SKIP_NS, lasts=DOWNTIME_NS)
-            yield from self._sleep(SECOND)
-
-    def _wait(self) -> Steps:
-        """Replace `_idle` in a control run, which tests whether a failure needs the time skip.
-
-        It imitates `_idle` in all else, so that later faults and requests keep their ids and times.
-        """
-        next(self._unit_ids)
-        self._requests.read_all()
-        self._disturbed_at = self._now
-        yield from self._sleep(DOWNTIME_NS)
-        self._disturbed_at = self._now
-        yield from self._sleep(SECOND - DOWNTIME_NS)
-
-    def _oversleep(self) -> Steps:
-        """In a control run, skip all the time while a server is down, so that all its data is old when it starts."""
-        fault_type = self._aim.at_changes or "power"  # the fault type used at crash points before file changes
-        self._stop(fault_type, self._likely_leader(), lasts=2 * DOWNTIME_NS)
-        yield from self._sleep(DOWNTIME_NS)
-        self._inject(family="idle", delay=TIME_SKIP_NS * self._aim.moves.count("oversleep"), lasts=DOWNTIME_NS)
+        self._inject(family="idle", delay=TIME_SKIP_NS, lasts=DOWNTIME_NS)
         yield from self._sleep(SECOND)
 
     def _burst(self, operations: int = BURST_OPERATIONS) -> Steps:
@@ -254,8 +226,6 @@ class CrashPointController(SteppedController):
         yield from self._burst()
         if "idle" in self._aim.moves:
             yield from self._idle()
-        elif "wait" in self._aim.moves:
-            yield from self._wait()
         self._outbox.append(Undo(kill_id))
         yield from self._sleep(SECOND)
 
@@ -357,8 +327,6 @@ _MOVES: Final[Mapping[Move, Callable[[CrashPointController], Steps]]] = {
     "depose": CrashPointController._depose,
     "fill": CrashPointController._fill,
     "idle": CrashPointController._idle,
-    "wait": CrashPointController._wait,
-    "oversleep": CrashPointController._oversleep,
     "burst": CrashPointController._burst,
     "restart": CrashPointController._restart,
     "blackout": CrashPointController._blackout,

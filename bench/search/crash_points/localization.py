@@ -24,7 +24,7 @@ from ...investigation import Investigation
 from ...pipeline.run import RunResult
 from ...runner.replay_command import command
 from ...runner.run_record import with_location
-from ..risky_settings import SKIPPED_TIME, aim_of, with_aim
+from ..risky_settings import aim_of, with_aim
 
 Reproducer = Callable[..., RunResult | None]
 """Reruns the test with changes to its aim, and returns the run if it reproduces the failure."""
@@ -36,8 +36,7 @@ def localize_crash_point(investigation: Investigation, on_result: Callable[[RunR
     `on_result` is called with each shorter run, so that stopping early loses no progress.
     """
     result = investigation.subject
-    # A rerun that skipped more time than the original could fail at a deadline, and so hide the bug.
-    test = result.test if SKIPPED_TIME.came_before_failure(result) else SKIPPED_TIME.without(result.test)
+    test = result.test
 
     def reproduce(**changes: object) -> RunResult | None:
         return investigation.reproduces(with_aim(test, **changes))

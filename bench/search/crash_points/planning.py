@@ -20,17 +20,20 @@ from splitbrain.nemesis.search_tuning import (
     MAX_UPGRADE_FAULTS,
     MAY_REST,
     MOVE_ORDER,
+    SKIP_FAULTS,
+    SKIP_MOVES,
 )
 from splitbrain.nemesis.selection import allowed, is_swarm, parse
 from splitbrain.systems import large_values
 from splitbrain.systems.random_streams import stream
 from splitbrain.systems.traits import has_verified_declaration
 
+from ...checking.runs.expiry import ExpiryDeclarations
 from ...definition import catalogue
 from ...definition.test import Test
 from ...setup.setup import Setup
 from ..coverage_table import CoverageTable
-from ..risky_settings import LARGE_VALUES
+from ..risky_settings import LARGE_VALUES, aim_of, with_aim
 
 FAULTS_OF_MOVE: Final[dict[Move, tuple[str, ...]]] = {
     "admin": ("admin",),
@@ -129,7 +132,7 @@ def with_crash_point_plan(test: Test, initial_aim: Aim, table: CoverageTable, *,
             postponed.discard("blackout")
         moves = [move for move in moves if move not in postponed]
 
-    enlarges = enlarges_values and initial_aim.enlarges_values and LARGE_VALUES.name not in avoided
+    enlarges = enlarges_values and initial_aim.enlarges_values and LARGE_VALUES not in avoided
     tried = tuple(sorted(table.tried.items()))
     spared = tuple(sorted(table.failing))  # These points are skipped, because their failure is known.
     aim = replace(initial_aim, moves=tuple(moves), tried=tried, spared=spared, enlarges_values=enlarges)
@@ -139,12 +142,35 @@ def with_crash_point_plan(test: Test, initial_aim: Aim, table: CoverageTable, *,
     return replace(test, options=options, plan=Plan((), Outline(test.time), aim=aim))
 
 
+def needs_skip_runs(setup: Setup) -> bool:
+    """Whether time may be skipped, but only in runs of its own, because that may make a correct system fail."""
+    return _may_skip_time(setup) and _declared_expiry(setup) != {False}
+
+
+def with_only_skips(test: Test, setup: Setup) -> Test:
+    """Reduce a crash-point run to time skips and restarts, with a few faults at the crash points of slow timers.
+
+    Declared expiry could explain any failure at those points, and no further declaration would decide it.
+    """
+    moves = tuple(move for move in SKIP_MOVES if move != "restart" or move in aim_of(test).moves)
+    return with_aim(test, moves=moves, most=0 if True in _declared_expiry(setup) else SKIP_FAULTS)
+
+
+def _may_skip_time(setup: Setup) -> bool:
+    """A skip is longer than a day, so it needs a workload whose data is known not to expire."""
+    test = setup.test
+    return is_swarm(test.faults) and not (catalogue.is_users(test.workload) or setup.workload.expires)
+
+
+def _declared_expiry(setup: Setup) -> set[bool | None]:
+    return set(map(ExpiryDeclarations(setup).of_server, setup.groups))
+
+
 def _fault_types(setup: Setup) -> set[str]:
     test, model = setup.test, setup.fault_model
     fault_types: set[str] = {*parse(test.faults, model)}
     if is_swarm(test.faults):  # the default selection
         fault_types |= {"power", "kill"}.intersection(allowed(model))
-        # "idle" skips more than a day, so it needs a workload whose data is known not to expire.
-        if not catalogue.is_users(test.workload) and not setup.workload.expires:
-            fault_types.add("idle")
+    if _may_skip_time(setup) and not needs_skip_runs(setup):
+        fault_types.add("idle")
     return fault_types

@@ -1,7 +1,7 @@
-"""Runs one crash-point test, checks whether a risky move explains its failure, and localizes the crash point.
+"""Runs one crash-point test, checks whether large values explain its failure, and localizes the crash point.
 
-A *risky move* (`Risk`) is a time skip or the use of large values. Either can break a correct server, so control runs
-decide whether the failure counts, is ignored or is unknown. The `witness` is the run that shows which.
+Large values can break a correct server, so control runs decide whether the failure counts, is ignored or is unknown.
+The `witness` is the run that shows which.
 """
 
 from collections.abc import Collection
@@ -9,23 +9,17 @@ from collections.abc import Collection
 from msgspec.structs import replace
 
 from splitbrain.errors import ContractError, UsageError
+from splitbrain.reports.model import reason_codes
 from splitbrain.reports.model.failure import failure_of, faults_before_failure
 from splitbrain.reports.model.pass_rule import permits_pass
+from splitbrain.systems.large_values import OPTION
 
 from ...checking.decision import Explanation
 from ...definition.choices import with_choices
 from ...definition.test import Test
 from ...pipeline.run import RunResult
 from ..refusals import refuses_to_start, refuses_warm_up
-from ..risky_settings import (
-    LARGE_VALUES,
-    RISKS,
-    SKIPPED_TIME,
-    Risk,
-    aim_of,
-    assess_risk,
-    with_skip_counted,
-)
+from ..risky_settings import LARGE_VALUES, aim_of, assess_large_values, with_small_values
 from ..search_run import SearchRun, Witness
 from .localization import family_of_last_move, localize_crash_point
 
@@ -35,15 +29,10 @@ class CrashPointRun(SearchRun):
 
     def execute(self, test: Test) -> None:
         result = self._record_coverage(self._first_run(with_choices(test)))
-        # The run itself has decided on an exit at a time skip ("idle"). The server would exit at every later skip.
-        if not result.found_by and any(crash.excuse == "idle" for crash in result.record.crashes):
-            self._avoid(SKIPPED_TIME.name)
-        # A stored test may have only time skips left. The run itself then cannot ignore the declared expiry.
-        elif _is_unconfirmed_after_chosen_skip(result) and SKIPPED_TIME.permits(result):
-            result = with_skip_counted(result)
-        for risk in RISKS:
-            if result.found_by and risk.code in result.test.chosen and risk.came_before_failure(result):
-                result = self._assess(result, risk)
+        if result.record.reason_code == reason_codes.SKIPPED_TIME:  # Runs without skips may confirm the failure.
+            self.coverage = replace(self.coverage, tried=())
+        if result.found_by and reason_codes.LARGE_VALUES in result.test.chosen:
+            result = self._assess(result)
         self._conclude(result)
 
     def localize(self, skip_localization: Collection[str]) -> None:
@@ -77,37 +66,40 @@ class CrashPointRun(SearchRun):
 
     def _first_run(self, test: Test) -> RunResult:
         """Run the test, falling back to small values if the system does not work with large ones."""
-        if LARGE_VALUES.code not in test.chosen:
+        if reason_codes.LARGE_VALUES not in test.chosen:
             return self._run(test)
         try:
             result = self._run(test)
         except (ContractError, UsageError) as error:  # Both come before any fault.
-            result = self._run(LARGE_VALUES.without(test))
+            result = self._run(with_small_values(test))
             is_refusal = refuses_to_start(error) or refuses_warm_up(error)
-            self._abandon(LARGE_VALUES, result, Witness.at_startup(error, test), Explanation(is_refusal=is_refusal))
+            self._abandon(result, Witness.at_startup(error, test), Explanation(is_refusal=is_refusal))
             return result
         if result.grade == "valid" or test.requests or not permits_pass(result.record):
             return result
-        self._avoid(LARGE_VALUES.name)
+        self._avoid(LARGE_VALUES)
         self._notes.append("a run with large values was inconclusive, so the search continues with small values")
-        return self._run(LARGE_VALUES.without(test))
+        return self._run(with_small_values(test))
 
-    def _assess(self, result: RunResult, risk: Risk) -> RunResult:
-        """Return a run that shows the failure if it counts. Otherwise return a run without the move, which may fail."""
+    def _assess(self, result: RunResult) -> RunResult:
+        """Return a run that shows the failure if it counts. Otherwise return one with small values, which may fail."""
         self._set_provisional_result(result)
-        controls = assess_risk(result, risk, self._investigation.control)
+        controls = assess_large_values(result, self._investigation.control)
         if controls.limit.is_ruled_out:
-            self._investigation.record(controls.without_move)
+            self._investigation.record(controls.small)
             return controls.witness
-        self._abandon(risk, result, self._witness(result, controls.witness), controls.limit)
-        return controls.without_move
+        self._abandon(result, self._witness(result, controls.witness), controls.limit)
+        return controls.small
 
-    def _abandon(self, risk: Risk, result: RunResult, witness: Witness, limit: Explanation) -> None:
-        self._avoid(risk.name)
-        question = f"the run fails only with {risk.label}: {witness.sentence}; {risk.advice(result.test)}"
-        remark = f"This happens only with {risk.label}, and {risk.limit}. The search continues without {risk.label}"
-        self._decide_limit(result, witness, replace(limit, code=risk.code, question=question, remark=remark))
-
-
-def _is_unconfirmed_after_chosen_skip(result: RunResult) -> bool:
-    return result.record.reason_code == SKIPPED_TIME.code and SKIPPED_TIME.code in result.test.chosen
+    def _abandon(self, result: RunResult, witness: Witness, limit: Explanation) -> None:
+        self._avoid(LARGE_VALUES)
+        question = (
+            f"the run fails only with large values: {witness.sentence}; pass `-o {OPTION}=small` if the system need "
+            f"not store them, or `-o {OPTION}=large` to examine the failure"
+        )
+        remark = (
+            "This happens only with large values, and the server or its adapter refuses them. "
+            "The search continues without large values"
+        )
+        limit = replace(limit, code=reason_codes.LARGE_VALUES, question=question, remark=remark)
+        self._decide_limit(result, witness, limit)

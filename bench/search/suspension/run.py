@@ -1,19 +1,17 @@
-"""Runs one thread suspension test with its reruns. If it is inconclusive, a run with random faults replaces it."""
+"""Runs one thread suspension test with its reruns. If it suspends no thread, a run with random faults replaces it."""
 
 from collections.abc import Collection
 
 from msgspec.structs import replace
 
 from splitbrain.nemesis.cluster.suspension_points import STALL
-from splitbrain.reports.formatting.text import truncate_text
 from splitbrain.reports.model.failure import failure_of
+from splitbrain.reports.model.pass_rule import permits_pass
 
 from ...definition.test import Test
 from ...pipeline.preparation import plan_of
-from ...pipeline.run import RunResult
 from ...setup.setup import setup_of
-from ..search_run import MAX_QUOTED_CHARS, SearchRun
-from ..walks import has_tested_little
+from ..search_run import SearchRun
 from .localization import likeliest_site, localize_race
 
 
@@ -23,10 +21,10 @@ class SuspensionRun(SearchRun):
         random_test = replace(test, plan=None)
         # Fall back only if suspensions (`stalls`) were the only faults, and the random run would have none.
         has_only_stalls = all(fault.family == "upgrade" for fault in result.plan.faults)
-        has_only_upgraded = bool(test.upgrade) and result.grade == "valid" and not self.coverage.stalled
-        is_useless = has_only_stalls and (has_only_upgraded or has_tested_little(result))
-        if is_useless and not plan_of(setup_of(random_test)).stalls:
-            self._give_up(result)
+        is_useless = has_only_stalls and not self.coverage.stalled and permits_pass(result.record)
+        if is_useless and not plan_of(setup_of(random_test)).stalls:  # The servers have only one thread.
+            self._avoid(STALL)
+            self.effort = replace(self.effort, kind="drawn")
             result = self._record_coverage(self._run(random_test))
         self._set_result(result)
 
@@ -45,14 +43,3 @@ class SuspensionRun(SearchRun):
     def guess_location(self) -> None:
         if self.result.found_by:
             self.coverage = replace(self.coverage, suspect=likeliest_site(self.result))
-
-    def _give_up(self, result: RunResult) -> None:
-        """Servers with one thread have no stalls, which needs no warning."""
-        self._avoid(STALL)
-        self.effort = replace(self.effort, kind="drawn")
-        if any(effect.family != "upgrade" for effect in result.record.effects):
-            self._notes.append(
-                "a run with thread suspension was inconclusive "
-                f"({truncate_text(result.record.sentence, MAX_QUOTED_CHARS)}), so the "
-                f"search continues without thread suspension. Run again: {self._save_control(result)}"
-            )

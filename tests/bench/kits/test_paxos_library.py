@@ -144,4 +144,3 @@ class TestRuns:
         build(tmp_path, {})
         output = splitbrain(tmp_path, f"{RUN} --seeds 3 --until-failure", 0)
         assert "3 passed" in output
-        assert "without walks" not in output

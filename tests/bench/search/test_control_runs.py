@@ -1,16 +1,15 @@
-"""Control runs of risky moves, and clean refusals of large sizes. The runs are made up."""
+"""Control runs of large values, and clean refusals of large sizes. The runs are made up."""
 
 from dataclasses import replace as changed
 
 import pytest
 from made_up_results import UNSERVED, failing, result_of
-from msgspec.structs import replace
 
 from splitbrain import ContractError, Test, UsageError
 from splitbrain.bench.runner.startup.warm_up_error import WarmUpError
 from splitbrain.bench.runtimes.crashes.crash import CrashError
 from splitbrain.bench.search.refusals import only_refuses_requests, refuses_to_start, refuses_warm_up
-from splitbrain.bench.search.risky_settings import LARGE_VALUES, assess_risk
+from splitbrain.bench.search.risky_settings import assess_large_values
 from splitbrain.nemesis.fault import Effect
 from splitbrain.reports.model.origin import Origin
 
@@ -19,36 +18,29 @@ WRITTEN = ("write", "ok", 0)
 
 
 @pytest.mark.parametrize(
-    ("without", "other_seed", "alone", "permits", "may_be_limit", "outcome"),
+    ("failure", "small", "other_seed", "alone", "outcome"),
     [
-        ("exit code 1", "", "exit code 1", True, True, "ruled out"),
-        ("", "", "exit code 1", False, True, "ruled out"),
-        ("", "", "exit code 1", True, False, "permitted"),
-        ("", "", "exit code 1", None, False, "undeclared"),
-        ("", "", "SIGSEGV", True, True, "ruled out"),
-        ("", "", "", True, False, "ruled out"),
-        ("", "", "", True, True, "permitted"),
-        ("", "", "", None, True, "undeclared"),
-        ("", "", "liveness", None, False, "undeclared"),
-        ("", "exit code 1", "", True, True, "ruled out"),
-        ("liveness", "exit code 1", "", True, True, "permitted"),  # The control run's own failure is the result.
+        ("exit code 1", "exit code 1", "", "exit code 1", "ruled out"),
+        ("SIGSEGV", "", "", "SIGSEGV", "ruled out"),
+        ("exit code 1", "", "", "exit code 1", "unconfirmed"),
+        ("exit code 1", "", "", "SIGSEGV", "ruled out"),
+        ("exit code 1", "", "", "", "ruled out"),
+        ("exit code 1", "", "", "liveness", "unconfirmed"),
+        ("exit code 1", "", "exit code 1", "liveness", "ruled out"),
+        ("exit code 1", "liveness", "exit code 1", "liveness", "unconfirmed"),  # The control's failure is the result.
+        ("liveness", "", "", "liveness", "refused"),
     ],
 )
-def test_control_runs(without, other_seed, alone, permits, may_be_limit, outcome):
-    """`without`, `other_seed` and `alone` are the failures of the control runs. The run itself exited with code 1."""
-    risk = changed(
-        LARGE_VALUES,
-        without=lambda test: replace(test, seed=10),
-        alone=lambda result: replace(result.test, seed=20),
-        permits=lambda result: False if "SIGSEGV" in repr(result.record.crashes) else permits,
-        may_be_limit=lambda *_: may_be_limit,
-    )
+def test_control_runs(failure, small, other_seed, alone, outcome):
+    """`small`, `other_seed` and `alone` are the failures of the control runs."""
 
     def run(test):
-        return result_of(test, **failing({10: without, 20: alone}.get(test.seed, other_seed)))
+        if test.faults == "none":
+            return result_of(test, WRITTEN, ("write", "fail", 2, "y"), **failing(alone))
+        return result_of(test, **failing(small if test.seed == TEST.seed else other_seed))
 
-    limit = assess_risk(result_of(TEST, **failing("exit code 1")), risk, run).limit
-    assert outcome == ("ruled out" if limit.is_ruled_out else "permitted" if limit.is_declared else "undeclared")
+    limit = assess_large_values(result_of(TEST, **failing(failure)), run).limit
+    assert outcome == ("ruled out" if limit.is_ruled_out else "refused" if limit.is_refusal else "unconfirmed")
 
 
 @pytest.mark.parametrize(

@@ -10,7 +10,7 @@ from splitbrain.checkers.anomaly_names import anomaly_name
 
 def row_of(monkeypatch, server, large=False):
     MadeUpRuns(monkeypatch, server)
-    aim = Aim(("idle", "burst", "restart"), "kill", "power", 16, enlarges_values=large)
+    aim = Aim(("burst", "restart"), "kill", "power", 16, enlarges_values=large)
     options = {"values": "large"} if large else {}
     test = Test(STORE, mode="simulated", options=options, plan=Plan((), Outline("20s"), aim=aim))
     return run_job(Job(test=test, localizes=True))
@@ -30,16 +30,6 @@ def test_a_common_failure_does_not_replace_a_rare_one(monkeypatch):
     row = row_of(monkeypatch, lambda had: "lost write" if SITES[1] in had else "value nobody wrote")
     assert (row.name, row.crash_points) == ("stale read or lost write", SITES[1])
     assert [each.name for each in row.others] == ["value nobody wrote"]
-
-
-def test_one_pass_without_skipped_time_does_not_dismiss_a_failure(monkeypatch):
-    luck = iter(["valid"])
-
-    def server(had):
-        return "valid" if "kill" not in had else "lost write" if "idle" in had else next(luck, "lost write")
-
-    row = row_of(monkeypatch, server)
-    assert (row.grade, row.sites.avoided) == ("invalid", ())
 
 
 @pytest.mark.parametrize(

@@ -19,7 +19,7 @@ from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.diagnosis import snapshot
 from splitbrain.bench.pipeline.preparation import prepare
 from splitbrain.bench.search.coverage_table import CoverageTable
-from splitbrain.bench.search.crash_points.planning import first_aim, with_crash_point_plan
+from splitbrain.bench.search.crash_points.planning import first_aim, with_crash_point_plan, with_only_skips
 from splitbrain.bench.search.risky_settings import with_aim
 from splitbrain.bench.setup.setup import setup_of
 from splitbrain.checkers.data_types.convergence import converged_register
@@ -93,25 +93,17 @@ def test_the_correct_server_passes_at_all_its_sites(tmp_path):
 
 
 @pytest.mark.long
-def test_data_that_expires_in_skipped_time_is_not_a_failure(tmp_path):
-    first, second = search("expires", tmp_path, 2)
-    assert (first.grade, second.grade) == ("unknown", "valid")
-    assert first.sites.avoided == ("idle",)
-    assert first.reason_code == "skipped-time"
-    assert "idle" not in second.tested.episodes
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("flaw", ["licence", "expires-at-start"])
-@pytest.mark.parametrize(("system", "grade"), [(STORE, "unknown"), ("compacting_store:expiring", "valid")])
-def test_a_deadline_after_a_crash_point_kill_is_not_a_failure(flaw, system, grade):
+@pytest.mark.parametrize("flaw", ["expires", "licence", "expires-at-start"])
+@pytest.mark.parametrize(
+    ("system", "grade", "avoided"), [(STORE, "unknown", ("idle",)), ("compacting_store:expiring", "valid", ())]
+)
+def test_a_deadline_in_skipped_time_is_not_a_failure(flaw, system, grade, avoided):
     test = replace(store(flaw, time="12s"), system=system)
-    test = with_aim(
-        with_crash_point_plan(test, first_aim(setup_of(test)), CoverageTable()), moves=("restart", "idle", "restart")
-    )
+    setup = setup_of(test)
+    test = with_only_skips(with_crash_point_plan(test, first_aim(setup), CoverageTable()), setup)
     row = run_job(Job(test=test, localizes=True))
-    assert (row.grade, row.sites.avoided) == (grade, ("idle",))
-    assert row.sites.tried
+    assert (row.grade, row.sites.avoided, row.sites.tried) == (grade, avoided, ())
+    assert bool(row.ignored) == (grade == "valid")
 
 
 @pytest.mark.long

@@ -1,5 +1,6 @@
 """Walks in a search: when they run, what they find, and how a failure is stored, shrunk and confirmed."""
 
+import dataclasses
 import json
 import shutil
 import subprocess
@@ -16,12 +17,14 @@ from walks import drawn, walk
 from splitbrain import SECOND, Test, UsageError, run
 from splitbrain.bench.campaign.execution.job import Job, run_job
 from splitbrain.bench.campaign.execution.row import ResultRow
+from splitbrain.bench.checking.decision import Decision
 from splitbrain.bench.definition.recorded_walk import repeats_walk
 from splitbrain.bench.regression.regression_test import regression_test_source
 from splitbrain.bench.search.coverage_table import CoverageTable
 from splitbrain.bench.search.scheduler import Scheduler, kinds_of
 from splitbrain.bench.search.untested import never_tested
 from splitbrain.bench.setup.setup import setup_of
+from splitbrain.bench.shrinking.recordings import pinned, recordings
 from splitbrain.bench.shrinking.shrinker import shrink
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.search_cost import SearchCost
@@ -88,15 +91,6 @@ def test_servers_that_start_slowly_get_longer_walks():
     assert [length(time) for time in (0, SECOND, 60 * SECOND)] == [30, 60, 120]
 
 
-def test_clock_jumps_end_once_one_has_left_a_failure_unconfirmed():
-    def walks_with_jumps(**coverage):
-        planned = [*planned_runs(Test("majority_store:system"), 7, **coverage)][3:]
-        return sum(any("jump" in step.moves for step in each.test.plan.steps) for each in planned)
-
-    assert 0 < walks_with_jumps() <= 2
-    assert walks_with_jumps(avoided=("jump",)) == 0
-
-
 @pytest.mark.parametrize(
     ("system", "expected"),
     [
@@ -119,6 +113,18 @@ def test_what_is_never_tested_comes_with_its_declaration(system, expected):
 
 
 # Python nodes
+
+
+def test_an_inconclusive_walk_stays_the_result_and_disables_nothing(monkeypatch):
+    def inconclusive(test, *_):
+        result = run(test)
+        return dataclasses.replace(
+            result, record=Decision("vacuous", "too few", "few-successes").applied_to(result.record)
+        )
+
+    monkeypatch.setattr("splitbrain.bench.campaign.execution.job.run", inconclusive)
+    row, _ = search_run(Test("primary_backup", seed=1, plan=walk("serve, requests 2")))
+    assert (row.reason_code, row.effort.kind, row.sites.avoided) == ("few-successes", "walk", ())
 
 
 @pytest.mark.slow
@@ -278,12 +284,22 @@ def test_a_failure_that_needs_a_clock_jump_counts_only_if_that_is_declared(syste
 
 @needs_tracer
 @pytest.mark.slow
-def test_a_failure_after_needless_jumps_counts_and_becomes_a_regression_test(cli):
-    plan = walk(*[f"heal, jump all, {DISK_ERROR}"] * 4)
-    test = Test("logging_store:default", options={"reaction": "ignore"}, plan=plan)
-    assert run(test, "runs/default/jump").record.reason_code == "clock-jump"
-    assert "clock_jumps=True" in cli("shrink runs/default/jump", expect=254).output
+def test_an_unconfirmed_walk_and_its_recording_stay_unconfirmed(cli):
+    plan = walk(*["heal, serve, jump all, read leader, linger"] * 40)
+    test = Test("logging_store:default", options={"reaction": "wall-lease"}, keys=16, plan=plan)
+    row, result = search_run(test, directory="runs/default/jump")
+    assert row.reason_code == "clock-jump"
+    assert "clock_jumps=True" in cli("replay", row.directory, expect=2).output
+    assert "clock_jumps=True" in cli("shrink", row.directory, expect=254).output
+    recording = recordings(result)[-1]
+    assert {run(each).record.reason_code for each in (recording, pinned(recording, result))} == {"clock-jump"}
 
+
+@needs_tracer
+@pytest.mark.slow
+def test_a_failure_after_named_jumps_counts_and_becomes_a_regression_test(cli):
+    plan = walk(*[f"heal, jump all, {DISK_ERROR}"] * 4)
+    test = Test("logging_store:default", options={"reaction": "ignore"}, faults="swarm,clock", plan=plan)
     row, result = search_run(test, directory="runs/default/walk")
     assert row.grade == "invalid"
     assert "Same as recorded" in cli("replay", row.directory, expect=1).output

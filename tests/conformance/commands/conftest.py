@@ -76,6 +76,8 @@ def _search_early(trigger, monkeypatch):
     monkeypatch.setattr(search_tuning, "WALKS_EVERY", 1)
     walk = Variant("walk", servers=5, is_crowded=True)
     of_stores = (Variant("aimed", large_values=trigger == "value"), walk, RANDOM)
+    if trigger == "timer":
+        of_stores = (rotation.ONLY_SKIPS, *of_stores)
     of_nodes = (Variant("drawn", servers=5), walk)
     for name in ("STORES", "STORES_WITHOUT_FAILOVER"):
         monkeypatch.setattr(rotation, name, replace(getattr(rotation, name), first=of_stores))

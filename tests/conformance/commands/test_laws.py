@@ -10,7 +10,12 @@ import pytest
 from splitbrain import Fault, Test, run, verify
 from splitbrain.bench.exit_codes import INVALID, NOT_A_PASS, VALID
 from splitbrain.bench.search.coverage_table import CoverageTable
-from splitbrain.bench.search.crash_points.planning import first_aim, with_crash_point_plan
+from splitbrain.bench.search.crash_points.planning import (
+    first_aim,
+    needs_skip_runs,
+    with_crash_point_plan,
+    with_only_skips,
+)
 from splitbrain.bench.setup.setup import setup_of
 
 from .cases import CASES
@@ -60,6 +65,8 @@ def test_verify_agrees_with_the_search(case, declare):
     test = with_crash_point_plan(
         test, first_aim(setup_of(test)), CoverageTable(), enlarges_values=case.trigger == "value"
     )
+    if case.trigger == "timer" and needs_skip_runs(setup_of(test)):
+        test = with_only_skips(test, setup_of(test))
     try:
         exit_code = verify(test).exit_code
     except AssertionError as failure:
@@ -100,7 +107,7 @@ def test_known_declares_an_unconfirmed_failure(known, exit_code, declare, cli):
 @pytest.mark.parametrize(
     ("reaction", "arguments", "grade"),
     [
-        ("exit", "", "unknown"),
+        ("exit", "", "crashed"),
         ("exit", "expiry=True", "valid"),
         ("exit", "expiry=False", "crashed"),
         ("segfault", "expiry=True", "crashed"),
@@ -118,7 +125,7 @@ def test_a_scheduled_skip_follows_the_declaration(reaction, arguments, grade, de
 def test_a_stored_test_ignores_the_declared_expiry_only_after_a_skip_that_the_search_chose(declare, capsys):
     system = declare("external", "timer", "lose", "expiry=True")
     verify(Test(system, schedule=[SKIP], seed=1, chosen=["skipped-time"]))
-    assert "ignored: stale read or lost write. This happens only with skipped time" in capsys.readouterr().out
+    assert "ignored: after skipped time, which may trigger the declared expiry" in capsys.readouterr().out
     with pytest.raises(AssertionError, match="shorter `idle` faults"):
         verify(Test(system, schedule=[SKIP], seed=1))
 

@@ -16,7 +16,7 @@ from splitbrain.support.units import SECOND
         (["power", "kill"], [0], "power"),
         (["kill", "clock.jump"], [1], "clock.jump"),
         (["clock.jump", "power"], [0], ""),
-        (["idle"], [0], "idle"),
+        (["idle"], [0], ""),
         (["kill", "idle"], [1], ""),
     ],
 )
@@ -25,7 +25,7 @@ def test_recent_faults_can_explain_an_exit(families, unpromised, excuse):
         Effect(unit=unit, family=family, started=unit * SECOND, stopped=unit * SECOND + 1, targets=("n1",))
         for unit, family in enumerate(families)
     ]
-    assert fault_explaining_exit("n1", effects, unpromised, (len(families) - 1) * SECOND + 2) == excuse
+    assert fault_explaining_exit("n1", effects, unpromised) == excuse
 
 
 @pytest.mark.parametrize(

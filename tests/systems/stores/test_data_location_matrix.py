@@ -17,9 +17,9 @@ from splitbrain.bench.runtimes.tracer.isolation import ISOLATION_VARIABLE, ISOLA
 from splitbrain.bench.runtimes.tracer.self_test import isolation_unavailable_reason
 from splitbrain.bench.search.coverage_table import CoverageTable
 from splitbrain.bench.search.crash_points.planning import first_aim, with_crash_point_plan
-from splitbrain.bench.search.walks import has_tested_little
 from splitbrain.bench.setup.setup import setup_of
 from splitbrain.reports.model.failure import cause
+from splitbrain.reports.model.pass_rule import permits_pass
 
 pytestmark = [needs_tracer, pytest.mark.slow]
 
@@ -208,5 +208,5 @@ def test_test_suites_and_campaigns_do_not_tolerate_unreached_data(run_store: Run
     tally.add(ResultRow(number=0, seed=0, grade=result.grade, reason_code=result.record.reason_code, **test))
     assert [group.is_inconclusive for group in tally.buckets.values()] == [False]
     assert "1 inconclusive" in tally.outcome
-    assert not has_tested_little(result), "a search must not replace the run"
+    assert not permits_pass(result.record), "a search must not replace the run"
     assert cause(result) == "inert: data outside disk"

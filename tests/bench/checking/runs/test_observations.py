@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from splitbrain import Aim, Fault, History, Outline, Plan, Test, Validity, Verdict
+from splitbrain import Fault, History, Test, Validity, Verdict
 from splitbrain.bench.checking.decision import decide
 from splitbrain.bench.checking.grades import CheckerError
 from splitbrain.bench.checking.runs.finished_run import AmbiguousResponse, FinishedRun, RunnerSummary
@@ -89,7 +89,7 @@ def outcome(**arguments):
     [
         ("", "exit code 1", ["crashed 0"] * 3),
         ("full moon", "exit code 1", ["crashed 0"] * 3),
-        ("idle", "exit code 1", ["skipped-time 0", "valid 1", "crashed 0"]),
+        ("idle", "exit code 1", ["crashed 0", "valid 1", "crashed 0"]),
         ("disk stall", "exit code 1", ["disk-stall-exit 0", "valid 1", "crashed 0"]),
         ("files.full", "exit code 1", ["valid 1"] * 3),
         ("idle", "SIGSEGV", ["crashed 0"] * 3),
@@ -97,7 +97,7 @@ def outcome(**arguments):
         ("corruption", "SIGSEGV", ["valid 1"] * 3),
         ("ignore_in_log", "panic", ["valid 1"] * 3),
         ("ignore_in_log", "sanitizer", ["valid 1"] * 3),
-        ("idle", "panic", ["skipped-time 0", "valid 1", "crashed 0"]),
+        ("idle", "panic", ["crashed 0", "valid 1", "crashed 0"]),
         ("idle", "race detector", ["crashed 0"] * 3),
         ("files.full", "sanitizer", ["crashed 0"] * 3),
         ("corruption", "sanitizer", ["valid 1"] * 3),
@@ -118,18 +118,12 @@ def test_equal_exits_of_a_server_are_ignored_in_one_line():
     ]
 
 
-def aimed(most):
-    return {"plan": Plan((), Outline(SECOND), aim=Aim(("idle",), "kill", None, most))}
-
-
 @pytest.mark.parametrize(
     ("arguments", "expected"),
     [
         ({}, "skipped-time"),
         ({"faults": [("idle", 3), ("idle", 8)]}, "skipped-time"),
         ({"faults": [("idle", 7)]}, "skipped-time"),
-        ({"test": aimed(most=0)}, "skipped-time"),
-        ({"test": aimed(most=1)}, "invalid"),  # The search makes control runs.
         ({"system": UNDECLARED}, "invalid"),
         ({"faults": [("idle", 8)]}, "invalid"),
         ({"faults": [("idle", None)]}, "invalid"),
@@ -141,6 +135,21 @@ def test_a_failure_after_a_schedule_of_time_skips(arguments, expected):
         outcome(**{"system": PERMITTING, "faults": [("idle", 3)], "liveness": unserved(7)} | arguments)
         == f"{expected} 0"
     )
+
+
+@pytest.mark.parametrize(
+    ("arguments", "outcomes"),
+    [
+        ({"liveness": unserved(7)}, ["skipped-time 0", "valid 1", "invalid 0"]),
+        ({"verdicts": [INVALID]}, ["skipped-time 0", "valid 1", "invalid 0"]),
+        ({"crashes": (crash(),)}, ["skipped-time 0", "valid 1", "crashed 0"]),
+        ({"crashes": (crash(error="SIGSEGV"),)}, ["crashed 0"] * 3),
+        ({"liveness": unserved(2)}, ["invalid 0"] * 3),
+    ],
+)
+def test_a_failure_after_a_skip_that_the_search_chose(arguments, outcomes):
+    chosen = {"faults": [("idle", 3)], "test": {"chosen": ["skipped-time"]}}
+    assert [outcome(system=system, **chosen, **arguments) for system in (UNDECLARED, PERMITTING, DENYING)] == outcomes
 
 
 @pytest.mark.parametrize("problem", ["failed_undo", "failed_after_start"])

@@ -17,6 +17,7 @@ pytestmark = needs_tracer
 
 SERVERS = dict.fromkeys(("n1", "n2", "n3"), "server")
 JUMP = Fault(family="clock.jump", on="n1", shape="ahead", at="500ms", lasts="300ms", delay="1h")
+CHOSEN = {"chosen": ["clock-jump"]}
 
 
 def errors(family="files.full", **fields):
@@ -86,14 +87,19 @@ def test_one_server_at_a_time_has_disk_errors_and_counts_as_down():
 
 
 @pytest.mark.slow
-def test_a_lease_on_the_wall_clock_is_unconfirmed_until_it_is_declared():
-    record = simulated("default", "wall-lease", [JUMP]).record
+def test_a_scheduled_jump_is_declared():
+    assert simulated("default", "wall-lease", [JUMP]).grade == "invalid"
+
+
+@pytest.mark.slow
+def test_a_failure_after_a_jump_of_the_search_is_unconfirmed_until_it_is_declared():
+    record = simulated("default", "wall-lease", [JUMP], **CHOSEN).record
     assert (record.grade, record.reason_code) == ("unknown", reason_codes.CLOCK_JUMP)
     assert record.unconfirmed_failure
     for answer in (True, False):
         assert f"Tolerance(kill=1, pause=1, power=1, disk_errors=True, clock_jumps={answer})" in record.sentence
-    assert simulated("clockless", "wall-lease", [JUMP]).grade == "invalid"
-    assert simulated("default", "wall-lease", [JUMP], beyond_tolerance=True).grade == "invalid"
+    assert simulated("clockless", "wall-lease", [JUMP], **CHOSEN).grade == "invalid"
+    assert simulated("default", "wall-lease", [JUMP], beyond_tolerance=True, **CHOSEN).grade == "invalid"
 
 
 @pytest.mark.slow
@@ -109,7 +115,7 @@ def test_the_monotonic_clock_does_not_jump(name, shape):
 def test_a_jump_does_not_explain_an_earlier_failure():
     kill = Fault(family="kill", on="n1", at="1s", lasts="10ms")
     jump = Fault(family="clock.jump", on="n1", at="4s", lasts="100ms", delay="1h")
-    record = simulated("default", "ignore", [errors(), kill, jump], time="5s").record
+    record = simulated("default", "ignore", [errors(), kill, jump], time="5s", **CHOSEN).record
     assert (record.grade, record.effects[2].count) == ("invalid", 1)
 
 
