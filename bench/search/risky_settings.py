@@ -92,6 +92,13 @@ def with_small_values(test: Test) -> Test:
     return test if test.plan is None else with_aim(test, enlarges_values=False)
 
 
+def without_skips(test: Test) -> Test:
+    test = without_choices(test, reason_codes.SKIPPED_TIME)
+    if test.plan is None:  # a shrunk test
+        return replace(test, schedule=tuple(fault for fault in test.schedule if fault.family != "idle"), faults="none")
+    return with_aim(test, moves=tuple(move for move in aim_of(test).moves if move != "idle"))
+
+
 def aim_of(test: Test) -> Aim:
     """Return the test's crash-point parameters, which must exist."""
     assert test.plan is not None

@@ -4,7 +4,7 @@ from typing import Final
 
 from splitbrain.nemesis.plan import Plan
 from splitbrain.reports.metrics.search_cost import RunKind, SearchCost
-from splitbrain.reports.model.reason_codes import LARGE_VALUES
+from splitbrain.reports.model.reason_codes import LARGE_VALUES, SKIPPED_TIME
 
 from ..definition.choices import chosen_sizes, stands_for_walks
 from ..definition.test import Test
@@ -41,6 +41,6 @@ def controls_of(test: Test) -> type[SearchRun] | None:
     """Return the class that runs a stored test with its control runs, or None if it needs none."""
     if stands_for_walks(test):
         return STRATEGIES["walk"].search_run
-    if LARGE_VALUES in test.chosen:
+    if LARGE_VALUES in test.chosen or SKIPPED_TIME in test.chosen:
         return STRATEGIES["aimed"].search_run
     return ResizedRun if chosen_sizes(test) else None

@@ -78,7 +78,7 @@ def test_an_ignored_invariant_gives_no_name():
 @pytest.mark.parametrize(("needs", "code"), [({"idle"}, 2), ({"idle", "kill"}, 2), ({"power"}, 1)])
 def test_exit_codes_of_ignored_doubtful_and_certain_failures(needs, code, monkeypatch):
     MadeUpRuns(monkeypatch, lambda had: "lost write" if needs <= had else "valid")
-    assert command(["campaign", STORE, "--mode=simulated", "--seed=1", "--seeds=6", "--keep=1"]) == code
+    assert command(["campaign", STORE, "--mode=simulated", "--seed=1", "--seeds=8", "--keep=1"]) == code
 
 
 @pytest.mark.long

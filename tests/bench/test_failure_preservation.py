@@ -155,13 +155,13 @@ def test_the_failure_is_printed_and_stored_before_its_first_rerun(monkeypatch, c
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("arguments", [SEARCH, CAMPAIGN], ids=["search", "campaign"])
+@pytest.mark.parametrize("arguments", [SEARCH, [*CAMPAIGN, "--seeds", "8"]], ids=["search", "campaign"])
 @pytest.mark.parametrize(
     ("needs", "code", "words"),
     [
-        ({"idle"}, 2, "fails only with skipped time"),
-        ({"idle", "kill"}, 2, "fails only with skipped time"),
-        ({"idle", SITES[2]}, 1, f"before {SITES[2]}"),
+        ({"idle"}, 2, "after skipped time"),
+        ({"idle", "kill"}, 2, "after skipped time"),
+        ({"idle", SITES[2]}, 2, "expiry=False"),
         ({"power"}, 1, "lost write"),
     ],
     ids=["a deadline", "a deadline at the start", "a slow timer", "no sync"],
@@ -175,13 +175,20 @@ def test_a_failure_is_inconclusive_only_if_skipped_time_may_explain_it(
 
 
 @pytest.mark.slow
+def test_the_crash_point_of_a_slow_timer_is_located_if_nothing_expires(monkeypatch, capsys):
+    MadeUpRuns(monkeypatch, lambda had: "lost write" if {"idle", SITES[2]} <= had else "valid")
+    assert command(["run", "compacting_store:lasting", *SEARCH[2:], *LOCALIZE_ONLY]) == 1
+    assert f"before {SITES[2]}" in capsys.readouterr().out
+
+
+@pytest.mark.slow
 def test_an_ignored_failure_prints_a_reproducing_command_even_when_quiet(monkeypatch, capsys):
     made = MadeUpRuns(monkeypatch, lambda had: "crash" if "idle" in had else "valid")
     assert command(["run", "compacting_store:expiring", *SEARCH[2:], "-q"]) == 0
     shown = capsys.readouterr().out.partition(". Run again: splitbrain ")[2].splitlines()[0]
     replay_number = len(made.runs)
     assert command(shown.split()) == 0
-    assert made.runs[replay_number].had == {"idle"}
+    assert made.runs[replay_number].had == {"idle", "kill"}
     assert "ignored: " in capsys.readouterr().out
 
 
@@ -210,14 +217,14 @@ def test_a_known_failure_hides_no_failure_of_its_reruns(monkeypatch, capsys):
 @pytest.mark.slow
 def test_an_unconfirmed_failure_hides_no_failure_of_its_rerun(monkeypatch, capsys):
     def server(had):
-        if len(made.runs) < 4:  # The short run, the campaign's only test, and its two control runs.
+        if not any("idle" in each.had for each in made.runs):  # up to the campaign's last test
             return "lost write" if "idle" in had else "valid"
         return "crash" if SITES[1] in had else "valid"
 
     made = MadeUpRuns(monkeypatch, server)
-    assert command(["campaign", *TEST, "--seeds", "1", "--shrink", *LOCALIZE_ONLY]) == 1
+    assert command(["campaign", *TEST, "--seeds", "7", "--shrink", *LOCALIZE_ONLY]) == 1
     printed = capsys.readouterr().out
-    assert "fails only with skipped time" in printed
+    assert "after skipped time" in printed
     saved_run = re.search(rf"before {SITES[1]}\n  splitbrain show (\S+)", printed)[1]
     assert json.loads(Path(saved_run, "results.json").read_text())["record"]["grade"] == "crashed"
 

@@ -121,7 +121,7 @@ def test_the_unconfirmed_failure_of_a_rerun_counts(code, exit_code):
 @pytest.mark.slow
 def test_a_known_failure_does_not_hide_an_unconfirmed_one(monkeypatch, cli):
     MadeUpRuns(monkeypatch, lambda had: "lost write" if "idle" in had else "crash")
-    assert "fails only with skipped time" in cli(campaign_with_known("crash*"), expect=NOT_A_PASS).stdout
+    assert "after skipped time" in cli(campaign_with_known("crash*"), "--seeds=12", expect=NOT_A_PASS).stdout
 
 
 @pytest.mark.slow

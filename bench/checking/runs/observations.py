@@ -114,21 +114,19 @@ def _chosen_jump(time: int, sentence: str, run: RunMetrics) -> Iterator[Explanat
 
 
 def _time_skip(failure: Failure, sentence: str, run: RunMetrics) -> Iterator[Explanation]:
-    """Explain a failure by an earlier time skip. The declaration decides if the search chose the skip.
+    """Explain a failure by an earlier time skip that the search chose, or by declared expiry in a run of only skips.
 
-    It does not let a test pass that was written to find something else: a schedule of only skips, or a crash point.
+    The declaration alone does not let the run pass, because the run has then tested nothing. A search replaces it.
     """
     effects = run.finished.effects
-    earlier = [effect for effect in effects if effect.started is not None and effect.started <= failure.time]
-    if not any(effect.family == "idle" for effect in earlier):
+    skips = (effect.started for effect in effects if effect.family == "idle" and effect.started is not None)
+    if not any(started <= failure.time for started in skips):
         return
     declarations = ExpiryDeclarations(run.setup)
     is_declared = declarations.permits(failure)
     is_chosen = reason_codes.SKIPPED_TIME in run.test.chosen
-    if is_chosen and not (is_declared and any(effect.place for effect in earlier)):
-        question = f"after skipped time, {sentence}; {declarations.advice()}"
-        remark = f"after skipped time, which may trigger the declared expiry, {sentence}"
-        yield Explanation(reason_codes.SKIPPED_TIME, question, remark, is_declared)
+    if is_declared is None and is_chosen:
+        yield Explanation(reason_codes.SKIPPED_TIME, f"after skipped time, {sentence}; {declarations.advice()}")
     elif is_declared and (is_chosen or all(effect.family == "idle" for effect in effects)):
         advice = "the declared `expiry` may explain this, so this run needs shorter `idle` faults or none"
         yield Explanation(reason_codes.SKIPPED_TIME, f"after skipped time, {sentence}; {advice}")

@@ -5,21 +5,24 @@ The `witness` is the run that shows which.
 """
 
 from collections.abc import Collection
+from dataclasses import replace as changed
 
 from msgspec.structs import replace
 
 from splitbrain.errors import ContractError, UsageError
 from splitbrain.reports.model import reason_codes
-from splitbrain.reports.model.failure import failure_of, faults_before_failure
+from splitbrain.reports.model.failure import failure_of, failures_of, faults_before_failure
 from splitbrain.reports.model.pass_rule import permits_pass
 from splitbrain.systems.large_values import OPTION
 
 from ...checking.decision import Explanation
+from ...checking.runs.expiry import ExpiryDeclarations
 from ...definition.choices import with_choices
 from ...definition.test import Test
 from ...pipeline.run import RunResult
+from ...setup.setup import setup_of
 from ..refusals import refuses_to_start, refuses_warm_up
-from ..risky_settings import LARGE_VALUES, aim_of, assess_large_values, with_small_values
+from ..risky_settings import LARGE_VALUES, TIME_SKIPS, aim_of, assess_large_values, with_small_values, without_skips
 from ..search_run import SearchRun, Witness
 from .localization import family_of_last_move, localize_crash_point
 
@@ -29,8 +32,9 @@ class CrashPointRun(SearchRun):
 
     def execute(self, test: Test) -> None:
         result = self._record_coverage(self._first_run(with_choices(test)))
-        if result.record.reason_code == reason_codes.SKIPPED_TIME:  # Runs without skips may confirm the failure.
-            self.coverage = replace(self.coverage, tried=())
+        if result.record.reason_code == reason_codes.SKIPPED_TIME:
+            self.coverage = replace(self.coverage, tried=())  # Runs without skips may confirm the failure.
+            result = self._without_declared_expiry(result)
         if result.found_by and reason_codes.LARGE_VALUES in result.test.chosen:
             result = self._assess(result)
         self._conclude(result)
@@ -80,6 +84,22 @@ class CrashPointRun(SearchRun):
         self._avoid(LARGE_VALUES)
         self._notes.append("a run with large values was inconclusive, so the search continues with small values")
         return self._run(with_small_values(test))
+
+    def _without_declared_expiry(self, result: RunResult) -> RunResult:
+        """Ignore an unconfirmed failure that the declaration permits, and return a run without skips in its place.
+
+        Only a stored test has crash points with such skips. It was kept for a failure that expiry did not explain.
+        """
+        test, record = result.test, result.record
+        failed = changed(result, record=replace(record, grade="invalid", sentence=record.unconfirmed_failure))
+        is_permitted = all(map(ExpiryDeclarations(setup_of(test)).permits, failures_of(failed)))
+        has_crash_points = any(effect.place for effect in faults_before_failure(failed))
+        if has_crash_points or not (is_permitted and reason_codes.SKIPPED_TIME in test.chosen):
+            return result
+        self._avoid(TIME_SKIPS)
+        remark = "It follows skipped time, and the declared expiry allows that. The search continues without skips"
+        self._decide_limit(result, self._witness(failed, result), Explanation(remark=remark, is_declared=True))
+        return self._run(without_skips(test))
 
     def _assess(self, result: RunResult) -> RunResult:
         """Return a run that shows the failure if it counts. Otherwise return one with small values, which may fail."""

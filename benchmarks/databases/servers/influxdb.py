@@ -9,7 +9,7 @@ from contextlib import closing
 from typing import Any
 from urllib.parse import urlencode
 
-from splitbrain import Adapter, Invocation, Site, Unknown, Value, external
+from splitbrain import Adapter, Invocation, Site, Tolerance, Unknown, Value, external
 
 
 def post(site: Site, path: str, body: str = "", **parameters: str) -> Any:
@@ -66,4 +66,5 @@ class InfluxDB(Adapter):
         return Client(site)
 
 
-system = external("influxdb", "one InfluxDB", InfluxDB(), workloads=("set",), servers=1)
+TOLERANCE = Tolerance(kill=1, pause=1, power=1, disk_errors=True, clock_jumps=None, expiry=False)
+system = external("influxdb", "one InfluxDB", InfluxDB(), workloads=("set",), servers=1, tolerance=TOLERANCE)

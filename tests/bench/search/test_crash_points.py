@@ -94,15 +94,13 @@ def test_the_correct_server_passes_at_all_its_sites(tmp_path):
 
 @pytest.mark.long
 @pytest.mark.parametrize("flaw", ["expires", "licence", "expires-at-start"])
-@pytest.mark.parametrize(
-    ("system", "grade", "avoided"), [(STORE, "unknown", ("idle",)), ("compacting_store:expiring", "valid", ())]
-)
-def test_a_deadline_in_skipped_time_is_not_a_failure(flaw, system, grade, avoided):
+@pytest.mark.parametrize(("system", "grade"), [(STORE, "unknown"), ("compacting_store:expiring", "valid")])
+def test_a_deadline_in_skipped_time_is_not_a_failure(flaw, system, grade):
     test = replace(store(flaw, time="12s"), system=system)
     setup = setup_of(test)
     test = with_only_skips(with_crash_point_plan(test, first_aim(setup), CoverageTable()), setup)
     row = run_job(Job(test=test, localizes=True))
-    assert (row.grade, row.sites.avoided, row.sites.tried) == (grade, avoided, ())
+    assert (row.grade, row.sites.tried) == (grade, ())
     assert bool(row.ignored) == (grade == "valid")
 
 

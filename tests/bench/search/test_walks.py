@@ -118,9 +118,8 @@ def test_what_is_never_tested_comes_with_its_declaration(system, expected):
 def test_an_inconclusive_walk_stays_the_result_and_disables_nothing(monkeypatch):
     def inconclusive(test, *_):
         result = run(test)
-        return dataclasses.replace(
-            result, record=Decision("vacuous", "too few", "few-successes").applied_to(result.record)
-        )
+        decision = Decision("vacuous", "too few", "few-successes")
+        return dataclasses.replace(result, record=decision.applied_to(result.record))
 
     monkeypatch.setattr("splitbrain.bench.campaign.execution.job.run", inconclusive)
     row, _ = search_run(Test("primary_backup", seed=1, plan=walk("serve, requests 2")))

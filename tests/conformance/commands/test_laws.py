@@ -125,7 +125,7 @@ def test_a_scheduled_skip_follows_the_declaration(reaction, arguments, grade, de
 def test_a_stored_test_ignores_the_declared_expiry_only_after_a_skip_that_the_search_chose(declare, capsys):
     system = declare("external", "timer", "lose", "expiry=True")
     verify(Test(system, schedule=[SKIP], seed=1, chosen=["skipped-time"]))
-    assert "ignored: after skipped time, which may trigger the declared expiry" in capsys.readouterr().out
+    assert "ignored: stale read or lost write. It follows skipped time" in capsys.readouterr().out
     with pytest.raises(AssertionError, match="shorter `idle` faults"):
         verify(Test(system, schedule=[SKIP], seed=1))
 

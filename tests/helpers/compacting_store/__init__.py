@@ -54,3 +54,4 @@ system = external(
     "compacting_store", "registers in a log", Store(), workloads=("read_write",), servers=1, options={"flaw": FLAWS}
 )
 expiring = replace(system, fault_model=replace(system.fault_model, groups={"server": replace(MINORITY, expiry=True)}))
+lasting = replace(system, fault_model=replace(system.fault_model, groups={"server": replace(MINORITY, expiry=False)}))

@@ -46,5 +46,5 @@ system = external(
     servers=1,
     workloads=("read_write",),
     options={"library": ("zodb", "durus", "duckdb", "turso", "kuzu", "ladybug", "tantivy", "unqlite")},
-    tolerance=Tolerance(kill=1, power=1),
+    tolerance=Tolerance(kill=1, power=1, expiry=False),
 )

@@ -140,9 +140,9 @@ def test_a_failure_after_a_schedule_of_time_skips(arguments, expected):
 @pytest.mark.parametrize(
     ("arguments", "outcomes"),
     [
-        ({"liveness": unserved(7)}, ["skipped-time 0", "valid 1", "invalid 0"]),
-        ({"verdicts": [INVALID]}, ["skipped-time 0", "valid 1", "invalid 0"]),
-        ({"crashes": (crash(),)}, ["skipped-time 0", "valid 1", "crashed 0"]),
+        ({"liveness": unserved(7)}, ["skipped-time 0", "skipped-time 0", "invalid 0"]),
+        ({"verdicts": [INVALID]}, ["skipped-time 0", "skipped-time 0", "invalid 0"]),
+        ({"crashes": (crash(),)}, ["skipped-time 0", "skipped-time 0", "crashed 0"]),
         ({"crashes": (crash(error="SIGSEGV"),)}, ["crashed 0"] * 3),
         ({"liveness": unserved(2)}, ["invalid 0"] * 3),
     ],
