@@ -225,7 +225,7 @@ def test_an_unconfirmed_failure_hides_no_failure_of_its_rerun(monkeypatch, capsy
     assert command(["campaign", *TEST, "--seeds", "7", "--shrink", *LOCALIZE_ONLY]) == 1
     printed = capsys.readouterr().out
     assert "after skipped time" in printed
-    saved_run = re.search(rf"before {SITES[1]}\n  splitbrain show (\S+)", printed)[1]
+    saved_run = re.search(r"a crash\n  splitbrain show (\S+)", printed)[1]
     assert json.loads(Path(saved_run, "results.json").read_text())["record"]["grade"] == "crashed"
 
 

@@ -106,3 +106,10 @@ def test_a_correct_store_passes_the_runs_with_clock_faults(choice):
     record = run(test).record
     assert record.grade == "valid", record.sentence
     assert {"clock.jump", "idle"} & {effect.family for effect in record.effects if effect.count}
+
+
+@needs_tracer
+@pytest.mark.slow
+def test_the_walks_with_jumps_expose_a_lease_on_the_wall_clock():
+    tests = planned_tests("logging_store:default", options={"reaction": "wall-lease"})
+    assert "clock-jump" in (run(test).record.reason_code for test in tests if "clock-jump" in test.chosen)

@@ -29,6 +29,7 @@ from splitbrain.support.units import SECOND
 pytestmark = [needs_tracer, pytest.mark.slow]
 
 STORE = "compacting_store:system"
+LASTING = "compacting_store:lasting"
 ONLY_LOCALIZE = ("--shrink", "--shrink-time", "1ms")
 
 
@@ -36,9 +37,9 @@ def store(flaw, **options):
     return Test(STORE, **{"mode": "simulated", "options": {"flaw": flaw}, "clients": 2, "keys": 2, **options})
 
 
-def search(flaw, runs, most, **job):
+def search(flaw, runs, most, system=STORE, **job):
     """The rows of the aimed jobs up to the first failure."""
-    plan = CampaignPlan(tests=(Job(test=store(flaw), **job),), seeds=most)
+    plan = CampaignPlan(tests=(Job(test=replace(store(flaw), system=system), **job),), seeds=most)
     jobs, rows = SearchJobs(plan.tests, runs, only=["aimed"]), []
 
     def tell(row):
@@ -64,10 +65,10 @@ def search(flaw, runs, most, **job):
     ],
 )
 def test_a_flaw_is_found_and_located(flaw, places, tmp_path):
-    *_, last = search(flaw, tmp_path, 6)
+    *_, last = search(flaw, tmp_path, 6, LASTING)
     assert last.grade == "invalid"
     assert any(word in last.crash_points for word in places), last.sites.blamed
-    assert run(replace(store(flaw, seed=last.seed), plan=last.plan)).grade == "invalid"
+    assert run(replace(store(flaw, seed=last.seed), system=LASTING, plan=last.plan)).grade == "invalid"
 
 
 @pytest.mark.long
