@@ -19,7 +19,7 @@ from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.diagnosis import snapshot
 from splitbrain.bench.pipeline.preparation import prepare
 from splitbrain.bench.search.coverage_table import CoverageTable
-from splitbrain.bench.search.crash_points.planning import first_aim, with_crash_point_plan
+from splitbrain.bench.search.crash_points.planning import first_aim, with_crash_point_plan, with_only_skips
 from splitbrain.bench.search.risky_settings import with_aim
 from splitbrain.bench.setup.setup import setup_of
 from splitbrain.checkers.data_types.convergence import converged_register
@@ -29,6 +29,7 @@ from splitbrain.support.units import SECOND
 pytestmark = [needs_tracer, pytest.mark.slow]
 
 STORE = "compacting_store:system"
+LASTING = "compacting_store:lasting"
 ONLY_LOCALIZE = ("--shrink", "--shrink-time", "1ms")
 
 
@@ -36,9 +37,9 @@ def store(flaw, **options):
     return Test(STORE, **{"mode": "simulated", "options": {"flaw": flaw}, "clients": 2, "keys": 2, **options})
 
 
-def search(flaw, runs, most, **job):
+def search(flaw, runs, most, system=STORE, **job):
     """The rows of the aimed jobs up to the first failure."""
-    plan = CampaignPlan(tests=(Job(test=store(flaw), **job),), seeds=most)
+    plan = CampaignPlan(tests=(Job(test=replace(store(flaw), system=system), **job),), seeds=most)
     jobs, rows = SearchJobs(plan.tests, runs, only=["aimed"]), []
 
     def tell(row):
@@ -64,10 +65,10 @@ def search(flaw, runs, most, **job):
     ],
 )
 def test_a_flaw_is_found_and_located(flaw, places, tmp_path):
-    *_, last = search(flaw, tmp_path, 6)
+    *_, last = search(flaw, tmp_path, 6, LASTING)
     assert last.grade == "invalid"
     assert any(word in last.crash_points for word in places), last.sites.blamed
-    assert run(replace(store(flaw, seed=last.seed), plan=last.plan)).grade == "invalid"
+    assert run(replace(store(flaw, seed=last.seed), system=LASTING, plan=last.plan)).grade == "invalid"
 
 
 @pytest.mark.long
@@ -93,25 +94,15 @@ def test_the_correct_server_passes_at_all_its_sites(tmp_path):
 
 
 @pytest.mark.long
-def test_data_that_expires_in_skipped_time_is_not_a_failure(tmp_path):
-    first, second = search("expires", tmp_path, 2)
-    assert (first.grade, second.grade) == ("unknown", "valid")
-    assert first.sites.avoided == ("idle",)
-    assert first.reason_code == "skipped-time"
-    assert "idle" not in second.tested.episodes
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("flaw", ["licence", "expires-at-start"])
+@pytest.mark.parametrize("flaw", ["expires", "licence", "expires-at-start"])
 @pytest.mark.parametrize(("system", "grade"), [(STORE, "unknown"), ("compacting_store:expiring", "valid")])
-def test_a_deadline_after_a_crash_point_kill_is_not_a_failure(flaw, system, grade):
+def test_a_deadline_in_skipped_time_is_not_a_failure(flaw, system, grade):
     test = replace(store(flaw, time="12s"), system=system)
-    test = with_aim(
-        with_crash_point_plan(test, first_aim(setup_of(test)), CoverageTable()), moves=("restart", "idle", "restart")
-    )
+    setup = setup_of(test)
+    test = with_only_skips(with_crash_point_plan(test, first_aim(setup), CoverageTable()), setup)
     row = run_job(Job(test=test, localizes=True))
-    assert (row.grade, row.sites.avoided) == (grade, ("idle",))
-    assert row.sites.tried
+    assert (row.grade, row.sites.tried) == (grade, ())
+    assert bool(row.ignored) == (grade == "valid")
 
 
 @pytest.mark.long
