@@ -11,7 +11,7 @@ stay within the fault model and the selected faults. A user's schedule gets only
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import batched, count, zip_longest
-from typing import Final
+from typing import Any, Final
 
 from msgspec.structs import replace
 
@@ -20,11 +20,12 @@ from splitbrain.nemesis.fault import Fault, Trigger, Unit
 from splitbrain.nemesis.faults.stops import tolerated_absences
 from splitbrain.nemesis.schedule_file import is_schedule_file
 from splitbrain.nemesis.search_tuning import DOWNTIME_NS, instant_delay
-from splitbrain.nemesis.selection import is_swarm, parse, tolerates
+from splitbrain.nemesis.selection import is_swarm, limit, parse, tolerates
 
 from ..prepared_run import PreparedRun
 from ..watch.progress_watch import ProgressWatch
 
+SERVED: Final = Trigger(moment="served")
 ABSENCES: Final = ("pause", "partition", "kill")
 RESTARTS: Final = ("power", "kill")
 """The fault types for each step, best first."""
@@ -32,6 +33,8 @@ IMPLIED_ABSENCES: Final = {"away": ("pause", "kill"), "stall": ("pause",)}
 """Other names in `--faults` that select one of the `ABSENCES`. A pause only suspends all threads at once."""
 FOLLOWER_ROUNDS: Final = 2
 """With a whole minority away, that needs every server. More rounds would only cost time in a large cluster."""
+
+type Rounds = list[tuple[str, ...]]
 
 
 class ClosingFaults:
@@ -72,7 +75,7 @@ class ClosingFaults:
             if group in deposed and name not in away and roles.get(name) in PRIMARY_ROLES
         }
         on = ",".join(successors.get(name, name) for name in away)
-        at = Trigger(moment="served", wait=availability.recovery_time)
+        at = replace(SERVED, wait=availability.recovery_time)
         return replace(absence.fault, unit=next(self._ids), at=at, on=on)
 
     def _absences(self) -> Iterator[Fault]:
@@ -80,47 +83,38 @@ class ClosingFaults:
         availability = self._watch.availability
         selected = {*self._families, *(each for name in self._families for each in IMPLIED_ABSENCES.get(name, ()))}
         for family, groups in self._groups_by_family([name for name in ABSENCES if name in selected]).items():
-            rounds_of = [rounds for group in groups if (rounds := self._rounds(group))]
-            declared = [rounds for rounds in rounds_of if availability.is_declared(rounds[0])]
-            together = [sum(parts, ()) for parts in zip_longest(*declared, fillvalue=())]
-            alone = [away for rounds in rounds_of if rounds not in declared for away in rounds]
-            for away in (*together, *filter(availability.keys_written_without, alone)):
+            rounds_by_group = [rounds for group in groups if (rounds := self._absence_rounds(group))]
+            declared = [rounds for rounds in rounds_by_group if availability.is_declared(rounds[0])]
+            others = [away for rounds in rounds_by_group if rounds not in declared for away in rounds]
+            for away in (*_together(declared), *filter(availability.keys_written_without, others)):
                 if not availability.strands_all((*away, *self._watch.crashed)):
-                    yield Fault(
-                        unit=next(self._ids),
-                        family=family,
-                        at=Trigger(moment="served", wait=self._model.repair),
-                        lasts=2 * availability.recovery_time,
-                        on=",".join(away),
-                        shape="isolate" if family == "partition" else "",
-                        until=Trigger(moment="served"),
-                    )
+                    shape = "isolate" if family == "partition" else ""
+                    lasts = 2 * availability.recovery_time
+                    yield self._fault(family, away, self._model.repair, lasts=lasts, until=SERVED, shape=shape)
 
-    def _rounds(self, group: str) -> list[tuple[str, ...]]:
-        """Return the servers of the group that are away in each round."""
-        status = self._watch.status()
-        roles = status.roles()
+    def _absence_rounds(self, group: str) -> Rounds:
+        roles = self._watch.status().roles()
         voters = self._watch.availability.voters(group, roles)
-        present = [name for name in voters if name not in status.unavailable]
-        size = tolerated_absences(self._model, group, len(voters)) - (len(voters) - len(present))
-        if size < 1:
-            return []
-        leader_last = sorted(present, key=lambda name: roles.get(name) in PRIMARY_ROLES)
-        *earlier, last = batched(leader_last, size, strict=False)
-        return [*earlier[:FOLLOWER_ROUNDS], last]
+        leader_last = sorted(voters, key=lambda name: roles.get(name) in PRIMARY_ROLES)
+        rounds = self._rounds(leader_last, tolerated_absences(self._model, group, len(voters)))
+        return rounds[:-1][:FOLLOWER_ROUNDS] + rounds[-1:]
 
     def _restarts(self) -> Iterator[Fault]:
-        """The injector stops only as many of a fault's servers as the fault model allows."""
         for family, groups in self._groups_by_family([name for name in RESTARTS if name in self._families]).items():
-            gone = self._watch.status().unavailable
-            remaining = [name for name, group in self._groups.items() if group in groups and name not in gone]
-            while remaining:
-                at, on = Trigger(moment="served"), ",".join(remaining)
-                delay = instant_delay(family)
-                fault = Fault(unit=next(self._ids), family=family, at=at, lasts=DOWNTIME_NS, on=on, delay=delay)
-                yield fault
-                stopped = self._units[fault.unit].nodes or remaining
-                remaining = [name for name in remaining if name not in stopped]
+            members = {group: [name for name, its in self._groups.items() if its == group] for group in groups}
+            rounds = [self._rounds(members[group], limit(family, self._model.tolerance(group))) for group in groups]
+            for servers in _together(rounds):
+                yield self._fault(family, servers, 0, lasts=DOWNTIME_NS, delay=instant_delay(family))
+
+    def _rounds(self, servers: Sequence[str], most: int) -> Rounds:
+        """Divide a group's running servers into rounds, so that at most `most` of all are unavailable at once."""
+        unavailable = self._watch.status().unavailable
+        running = [name for name in servers if name not in unavailable]
+        size = most - (len(servers) - len(running))
+        return [*batched(running, size, strict=False)] if size > 0 else []
+
+    def _fault(self, family: str, servers: Sequence[str], wait: int, **fields: Any) -> Fault:
+        return Fault(unit=next(self._ids), family=family, at=replace(SERVED, wait=wait), on=",".join(servers), **fields)
 
     def _groups_by_family(self, choices: Sequence[str]) -> dict[str, list[str]]:
         """Assign each group the first of these fault types that it tolerates."""
@@ -130,6 +124,10 @@ class ClosingFaults:
             if family := next(tolerated, ""):
                 groups.setdefault(family, []).append(group)
         return groups
+
+
+def _together(rounds_by_group: Sequence[Rounds]) -> Rounds:
+    return [sum(parts, ()) for parts in zip_longest(*rounds_by_group, fillvalue=())]
 
 
 def _selected_families(prepared: PreparedRun) -> Collection[str]:

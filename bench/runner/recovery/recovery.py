@@ -107,6 +107,10 @@ class Recovery:
         self._key_reads = () if self._is_fixed else reads_of(prepared.workload, calls)
         self._slow = _only_final(calls) if self._is_fixed else set()
         self.use(calls)
+        # After outages, writes could hide a lost value that only the next failover shows.
+        outline = prepared.plan.outline
+        has_outages = outline.scenarios or any(fault.outage for fault in prepared.plan.faults)
+        self._reads_first = bool(self._key_reads and outline.reads_first and has_outages)
 
         self._runs_programs = test.workload == TESTS  # Each operation runs one of an application's test programs.
         self._program_durations: dict[str, list[int]] = {}
@@ -220,30 +224,25 @@ class Recovery:
     # The phases
 
     def _usual_phases(self, first_fault_id: int) -> Phases:
-        outline, plan = self._prepared.plan.outline, self._prepared.plan
-        # After outages, writes could hide a lost value that only the next failover shows.
-        has_outages = outline.scenarios or any(fault.outage for fault in plan.faults)
-        reads = _repeated(self._key_reads)
-        only_reads = bool(reads and outline.reads_first and has_outages)
-        if only_reads:
+        if self._reads_first:
             yield self._each_client(self._round_robin(self._key_reads))
         else:
             yield from self._serve()
 
+        # A read is enough to wait for restarted servers, and hides nothing.
+        reconnect = _repeated(self._key_reads[:1]) or self._calls.probes[:1]
         last_fault = None
         for fault in self._closing_faults.faults(first_fault_id) if self._calls.probes else ():
             if not self._goes_on:
                 break
             if last_fault is None:
                 yield Phase(PhaseName.COMPARE, Each(()), self._deadline)
-            # A read is enough to wait for restarted servers, and hides nothing.
-            probes = reads[:1] or self._calls.probes[:1] if not fault.until_served else reads if only_reads else None
-            last_fault = yield from self._closing_fault(fault, probes)
-        if only_reads and not self._is_stuck:
+            last_fault = yield from self._closing_fault(fault, () if fault.until_served else reconnect)
+        if self._reads_first and not self._is_stuck:
             yield from self._serve()
         elif last_fault is not None and self._goes_on:
             # The final requests have few tries, so each client first finds the servers that have come back.
-            yield self._each_client(dict.fromkeys(self._threads, reads[:1] or self._calls.probes[:1]), last_fault)
+            yield self._each_client(dict.fromkeys(self._threads, reconnect), last_fault)
         if not self._is_stuck:
             yield from self._final_phases()
 
@@ -272,12 +271,12 @@ class Recovery:
             self.use(calls)
             yield self._each_client(self._at_each_server(calls.probes))
 
-    def _closing_fault(self, fault: Fault, probes: Sequence[Probe] | None) -> Generator[Phase, None, Unit]:
+    def _closing_fault(self, fault: Fault, probes: Sequence[Probe]) -> Generator[Phase, None, Unit]:
         """Run the fault and its probes. Without `probes`, the servers that it takes away decide on them."""
         unit = yield from self._begin(fault)
         if not fault.until_served:
             yield self._away(After(fault.lasts, Each(())), ends=fault)
-            yield self._any_client(probes or (), self.bound, required_by=unit)
+            yield self._any_client(probes, self.bound, required_by=unit)
             return unit
         # The first try may come too early for a replica that is catching up, unless the `Tolerance` says otherwise.
         availability, roles = self._availability, self._roles_before
@@ -400,7 +399,7 @@ class Recovery:
         away = self._availability.taken_by(absence)
         is_scheduled = absence.fault.after_heal and self._closing_faults.scheduled_count
         if is_scheduled or self._availability.is_declared(away):
-            return self._calls.probes
+            return _repeated(self._key_reads) if self._reads_first else self._calls.probes
         writes = map(self._final_writes.write_factory, self._availability.keys_written_without(away))
         return [*filter(None, writes)][: self._test.keys]
 
