@@ -39,7 +39,7 @@ from ..definition.generators import (
     Request,
     Wait,
 )
-from ..definition.recorded_walk import WalkRecord
+from ..definition.recorded_walk import WalkRecord, repeats_walk
 from ..runtimes.actions import (
     Action,
     Completed,
@@ -426,7 +426,7 @@ class Runner:
     def _end_faults(self) -> None:
         self._faults.end()
         prepared, walk = self._prepared, self._walk
-        if prepared.plan.hint or (walk and walk.is_recordable):
+        if repeats_walk(prepared.test) or (walk and walk.is_recordable):
             self._recovery.use(calls_after(prepared, walk.requests if walk else prepared.test.requests))
         faults = (*prepared.plan.faults, *(walk.faults if walk else ()))
         last_id = max((*self._faults.units, *(fault.unit for fault in faults)), default=-1)

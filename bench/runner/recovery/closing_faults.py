@@ -22,6 +22,7 @@ from splitbrain.nemesis.schedule_file import is_schedule_file
 from splitbrain.nemesis.search_tuning import DOWNTIME_NS, instant_delay
 from splitbrain.nemesis.selection import is_swarm, limit, parse, tolerates
 
+from ...definition.recorded_walk import repeats_walk
 from ..prepared_run import PreparedRun
 from ..watch.progress_watch import ProgressWatch
 
@@ -136,6 +137,6 @@ def _selected_families(prepared: PreparedRun) -> Collection[str]:
     if test.schedule or is_schedule_file(test.faults) or prepared.kind.fault_planner is not None:
         return ()
     families = set(parse(test.faults, prepared.fault_model))
-    if is_swarm(test.faults) and (plan.has_walk or plan.hint) and prepared.system.database is not None:
+    if is_swarm(test.faults) and (plan.has_walk or repeats_walk(test)) and prepared.system.database is not None:
         families.add("power")  # Walks add it to the default faults.
     return families

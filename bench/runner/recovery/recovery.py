@@ -103,7 +103,7 @@ class Recovery:
         self._threads = range(test.clients)
         self._closing_faults = ClosingFaults(prepared, watch, units)
         self._untimed = [request for request in test.requests if request.at is None]
-        self._is_fixed = bool(test.requests) and bool(self._untimed or not prepared.plan.hint)
+        self._is_fixed = bool(self._untimed) or is_reduced(test)
         self._key_reads = () if self._is_fixed else reads_of(prepared.workload, calls)
         self._slow = _only_final(calls) if self._is_fixed else set()
         self.use(calls)

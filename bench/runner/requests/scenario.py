@@ -45,9 +45,9 @@ def write_to(key: Value, make_write: Callable[[], Request], key_count: int) -> R
 def calls_after(setup: Setup, requests: Sequence[Request]) -> Calls:
     """Return new calls whose values follow those of a walk's requests. Its recording thus gets the same ending."""
     calls = setup.workload.calls_of(setup.test)
-    writes = plain_writes(calls)
-    for _ in range(setup.test.keys * len(requests)):  # `write_to` draws up to one value for each key.
-        writes[-1]()
+    for write in plain_writes(calls)[-1:]:
+        for _ in range(setup.test.keys * len(requests)):  # `write_to` draws up to one value for each key.
+            write()
     return calls
 
 

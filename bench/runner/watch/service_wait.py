@@ -83,7 +83,13 @@ class ServiceWait:
 
     @property
     def is_for_start(self) -> bool:
-        return self._awaits_success and self.since is not None and self._started_at is not None
+        """Whether the run waits for the first start, or for a restart of a system that starts slowly."""
+        if self.since is None or self._started_at is None or not self._awaits_success:
+            return False
+        is_slow = any(
+            end - start >= self._patience for start, end in (*self.slow_starts, (self._started_at, self._now))
+        )
+        return is_slow or not self._latencies
 
     @property
     def pause(self) -> int:

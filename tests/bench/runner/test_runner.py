@@ -113,7 +113,8 @@ def constant_workload(f: str = "one", final: tuple[Request, ...] = ()) -> Worklo
 
 
 def example(**changes: object) -> Test:
-    defaults = {"system": "scripted", "workload": "ones", "seed": 1, "clients": 2, "operations": 10, **changes}
+    defaults = {"system": "scripted", "workload": "ones", "seed": 1, "clients": 2, "operations": 10}
+    defaults |= {"faults": "none", **changes}
     return Test(**defaults)  # type: ignore[arg-type]
 
 

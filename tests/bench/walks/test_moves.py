@@ -48,7 +48,7 @@ def test_each_new_leader_is_isolated_as_soon_as_it_is_elected():
     faults = result.timing.walk.faults[:4]
     assert all(one.on != two.on and one.lasts < SECOND for one, two in pairwise(faults))
     assert [*result.timing.walk.pairs.values()][:4] == ["none + isolate", *["election + isolate"] * 3]
-    assert result.record.tested.failovers >= 3
+    assert result.record.tested.failovers >= 2  # The last winner is cut off before it has led.
 
 
 def test_a_minority_of_a_large_group_leaves():
@@ -103,10 +103,10 @@ def test_writes_form_chains(workload, operations):
     assert all(op.output for op in during if op.f == "cas")
 
 
-def test_the_audit_reads_every_written_key_needs_each_server_and_restarts_them():
+def test_the_ending_reads_every_written_key_needs_each_server_and_restarts_them():
     result = run("raft", workload="kv", servers=3, plan=walk("serve"))
-    without_follower, without_leader, restart = result.record.effects
-    assert without_follower.targets != without_leader.targets
+    *absences, restart = result.record.effects
+    assert sorted(each.targets for each in absences) == [("s1",), ("s2",), ("s3",)]
     assert sorted(restart.targets) == ["s1", "s2", "s3"]
     reads = [op for op in result.history if op.f == "get" and op.key == "x"]
     assert reads[0].invoked < restart.started < reads[-1].invoked

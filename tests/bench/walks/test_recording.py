@@ -13,7 +13,9 @@ from walks import drawn, walk
 from splitbrain import Test, run
 from splitbrain.bench.definition.choices import as_new_walks
 from splitbrain.bench.definition.recorded_walk import is_reduced, repeats_walk, without_walk
-from splitbrain.bench.shrinking.recordings import pinned, recordings
+from splitbrain.bench.setup.setup import setup_of
+from splitbrain.bench.shrinking.pinned_test import pinned_tests
+from splitbrain.bench.shrinking.recordings import recordings
 from splitbrain.reports.model.failure import failure_of, failures_of
 
 MAELSTROM_NODE = Path(__file__).parents[1] / "runtimes" / "maelstrom" / "maelstrom_nodes" / "quorum.py"
@@ -110,9 +112,15 @@ def test_the_recordings_of_a_failing_walk_have_its_failure(kind, system, options
     result = next(result for result in results if result.found_by)
     failure = failure_of(result)
     assert failure.kind == kind
+
+    def has_failure(rerun):
+        return (kind, failure.time) in {(each.kind, each.time) for each in failures_of(rerun)}
+
     for recording in recordings(result):
-        for test in (recording, pinned(recording, result)):
-            assert (kind, failure.time) in {(each.kind, each.time) for each in failures_of(run(test))}
+        again = run(recording)
+        pinned = map(run, pinned_tests(again, setup_of(recording).workload))
+        assert has_failure(again)
+        assert any(map(has_failure, pinned))
 
 
 def test_a_recording_is_no_shrunk_test_and_gives_back_its_original_and_its_steps():

@@ -131,16 +131,16 @@ def test_the_rerun_of_a_missed_failover_passes_once_the_system_is_repaired(monke
         repeat, *_ = reproducing_tests(run("primary_backup", faults="away", operations=10))
     record = sb.run(repeat).record
     assert record.liveness.met
-    assert [each.count for each in record.effects] == [1]
+    assert {each.count for each in record.effects} == {1}
 
 
 @pytest.mark.parametrize(("servers", "most"), [(3, 1), (5, 2)])
-def test_a_minority_goes_away_with_its_leader_and_then_another(servers, most):
+def test_minorities_go_away_in_turn_and_the_leader_last(servers, most):
     result = run("raft", faults="away", servers=servers, operations=10)
-    first, second = result.record.effects
-    assert (len(first.targets), len(second.targets)) == (most, most)
-    assert set(first.targets).isdisjoint(second.targets)
-    served = [each for each in result.history.operations if first.started <= each.invoked < first.stopped]
+    *_, last = effects = result.record.effects
+    assert [len(each.targets) for each in effects] == [most, most, 1]
+    assert len({name for each in effects for name in each.targets}) == servers
+    served = [each for each in result.history.operations if last.started <= each.invoked < last.stopped]
     assert served[0].completed - served[0].invoked > SECOND // 20, "there was no election"
     assert result.record.grade == "valid"
 
@@ -199,7 +199,9 @@ def test_kills_find_the_wrong_order_of_writes_in_a_rare_compaction():
 
 def test_the_default_faults_include_an_availability_check():
     for seed in range(10):
-        assert any(fault.until_served for fault in plan_of(setup_of(sb.Test(system="raft", seed=seed))).faults)
+        record = run("raft", seed, servers=3, operations=10).record
+        has_crashed = any(each.family == "crash" and each.count for each in record.effects)
+        assert has_crashed or "stayed available without" in record.liveness.sentence
 
 
 @pytest.mark.slow

@@ -349,7 +349,7 @@ TIRING = System(
 def test_a_system_that_stops_serving_one_kind_or_one_key_does_not_pass(bug: str, dead: str) -> None:
     assert run(TIRING, faults="none", operations=300)
     result = run(TIRING, bug=bug, faults="none", operations=300)
-    assert (result.grade, result.record.reason_code) == ("vacuous", "partly-stopped-serving")
+    assert (result.grade, result.record.reason_code) == ("vacuous", "stopped-serving")
     assert dead in result.record.sentence
 
 

@@ -81,7 +81,7 @@ def test_ending_early_changes_no_verdict(drive, seconds, is_met, monkeypatch):
         return since_heal is None or since_heal >= seconds * SECOND
 
     summary, operations = drive(serves, rejects=True)
-    monkeypatch.setattr(Recovery, "is_stuck", False)
+    monkeypatch.setattr(Recovery, "_is_stuck", False)
     full_summary, full_operations = drive(serves, rejects=True)
     assert summary.liveness.met == full_summary.liveness.met == is_met
     assert summary.liveness.reason == full_summary.liveness.reason
