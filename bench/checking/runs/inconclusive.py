@@ -219,6 +219,9 @@ def no_fault_tested(run: RunMetrics) -> str:
     if not run.effective_faults:
         return ""
     spans = [span_of(effect, run.faults_end) for effect in run.effective_faults]
+    # A schedule's faults after the heal count too, unless the earlier ones have turned clients away.
+    if not run.active.has_unsuccessful(run.operations):
+        spans += [span_of(effect, run.finished.summary.ended_at) for effect in run.after_heal if effect.count]
     operations = run.finished.history.operations
     succeeded = [op for op in operations if op.outcome == "ok"]
     starts = [start for start, _ in spans] if has_compound_operations(run.system.fault_model) else []

@@ -34,6 +34,8 @@ MIN_DELAY_NS: Final = 50 * MILLISECOND
 PATIENCE_SHARE: Final = 1 / 6
 MIN_PATIENCE_NS: Final = 500 * MILLISECOND
 """Clients are unserved "for long" after this share of the fault phase, two failovers, or this minimum."""
+MAX_TURNS: Final = 10
+"""A wait is given up after two bounds, and the time for this many requests of each client."""
 MIN_PAUSE_NS: Final = 50 * MILLISECOND
 MAX_PAUSE_NS: Final = SECOND
 """The range of the pause between two requests of a wait, and between two looks at the servers."""
@@ -50,7 +52,7 @@ class ServiceWait:
         total: The duration of all waits so far.
         extension: The part of it by which the fault phase is longer. Only a start extends a time that the user has set.
         slow_starts: For each start that had to be waited for, its time and that of the next success.
-        has_given_up: Whether a wait has lasted for two bounds. The run then never waits again.
+        has_given_up: Whether a wait was in vain. The run then never waits again.
     """
 
     def __init__(self, setup: Setup, watch: ProgressWatch, length: int | None) -> None:
@@ -66,7 +68,8 @@ class ServiceWait:
         self._expects_responses = not may_drop_requests(setup.system)
         self._has_long_operations = has_compound_operations(model)  # One may be a whole test suite.
         self._patience = max(MIN_PATIENCE_NS, int((length or 0) * PATIENCE_SHARE), 2 * (model.failover or 0))
-        self._limit = 2 * (model.liveness or DEFAULT_LIVENESS_NS)
+        turn = setup.test.clients * setup.workload.pace(setup.test)  # the mean time between one client's requests
+        self._limit = 2 * (model.liveness or DEFAULT_LIVENESS_NS) + MAX_TURNS * turn
         self._now = 0
         self._is_watching = False
         self._administering_from = NEVER
@@ -86,10 +89,8 @@ class ServiceWait:
         """Whether the run waits for the first start, or for a restart of a system that starts slowly."""
         if self.since is None or self._started_at is None or not self._awaits_success:
             return False
-        is_slow = any(
-            end - start >= self._patience for start, end in (*self.slow_starts, (self._started_at, self._now))
-        )
-        return is_slow or not self._latencies
+        starts = (*self.slow_starts, (self._started_at, self._now))
+        return not self._latencies or any(end - start >= self._patience for start, end in starts)
 
     @property
     def pause(self) -> int:

@@ -345,7 +345,7 @@ TIRING = System(
 )
 
 
-@pytest.mark.parametrize(("bug", "dead"), [("write", "write:"), ("read", "read:"), ("y", " on key y:")])
+@pytest.mark.parametrize(("bug", "dead"), [("write", "write:"), ("read", "read:"), ("y", ' on key "y":')])
 def test_a_system_that_stops_serving_one_kind_or_one_key_does_not_pass(bug: str, dead: str) -> None:
     assert run(TIRING, faults="none", operations=300)
     result = run(TIRING, bug=bug, faults="none", operations=300)
