@@ -260,10 +260,7 @@ class FaultPhase:
             wake = min(wake, self._added[0].time)
         if self._stops or self._armed:
             wake = min(wake, self.clock.limit)
-        if is_probing:
-            return wake
-        wake = min(wake, self.watch.wake)
-        return wake if self._holds_controller else self.controller.wake(now, wake)
+        return wake if is_probing or self._holds_controller else self.controller.wake(now, wake)
 
     @property
     def unreached_faults(self) -> frozenset[int]:
@@ -367,7 +364,8 @@ class FaultPhase:
         self._is_healed = True
         self.stable_since = now
         self.clock.stop_waiting()
-        self.watch.availability.healed()
+        for fault_id in self.units:
+            self.watch.fault_ended(fault_id)
         self._stops.clear()
 
     def _not_due_yet(self) -> list[int]:

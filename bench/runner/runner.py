@@ -66,7 +66,6 @@ from .patient_clients import ExtendedTimeouts
 from .phase import Phase, PhaseName
 from .prepared_run import PreparedRun
 from .progress import Extent
-from .recovery.liveness import LastProbes
 from .recovery.recovery import Recovery
 from .requests.read_only import reads_of
 from .requests.scenario import calls_after
@@ -108,6 +107,7 @@ class Runner:
 
         self._fault_phase = self._phase = Phase(PhaseName.FAULTS, requests, deadline_under_faults)
         self._later_phases: Iterator[Phase] = iter(())
+        self._interrupted_phase: Phase | None = None
         self._warmed_at = self._phase_ended_at = 0
         self._first_final: int | None = None
         self._first_final_write: int | None = None
@@ -209,6 +209,8 @@ class Runner:
         wake = self._pool.next_deadline
         if self.phase == PhaseName.FAULTS:
             wake = min(wake, self._faults.wake(self._now, is_probing=self._is_probing))
+        if self._is_watched and not self._is_probing:
+            wake = min(wake, self._watch.wake)
         if self._wait_until is not None and self._wait_until < wake:
             wake = self._wait_until
         return None if wake == NEVER else wake
@@ -253,7 +255,7 @@ class Runner:
         if self._pool.live_checker is not None and self._pool.live_checker.stopped and self.phase == PhaseName.FAULTS:
             self._pool.live_checker = None
             self._stop_requests()
-        if self._phase is self._fault_phase:
+        if self._is_watched and not self._is_probing:
             self._check_progress()
         if self.phase == PhaseName.FAULTS:
             for action in self._faults.next(now, is_probing=self._is_probing):
@@ -320,7 +322,6 @@ class Runner:
                 self._recovery.has_lost_servers = True
                 self._watch.bound = None
             case Crashed():
-                self._faults.controller.crashed(event.ignore_reason)
                 self._watch.disturbed()
                 self._incidents.crashed(event, now, self._started_at)
             case InvariantBroken(monitor, sentence, node, reason):
@@ -338,7 +339,12 @@ class Runner:
 
     @property
     def _is_probing(self) -> bool:
-        return isinstance(self._phase.generator, LastProbes)
+        return self._interrupted_phase is not None
+
+    @property
+    def _is_watched(self) -> bool:
+        """After the heal, the probes of the ending limit a calm."""
+        return self.phase == PhaseName.FAULTS or (self.phase == PhaseName.AWAY and self._watch.outage is not None)
 
     def _advance_clock(self, now: int) -> None:
         self._faults.advance(now)
@@ -348,13 +354,14 @@ class Runner:
         """Interrupt the workload to probe a system that seems stuck. If a wait is in vain, the ending decides."""
         watch = self._watch
         if watch.suspects(self._now) and (probes := self._pool.call_workload(self._recovery.last_probes, watch.outage)):
-            self._phase = replace(self._fault_phase, generator=probes, awaits_responses=False)
-        elif self._faults.wait.has_given_up and watch.bound is not None:
+            self._interrupted_phase = self._phase
+            self._phase = Phase(self.phase, probes, self._fault_phase.deadline, awaits_responses=False)
+        elif self._faults.wait.has_given_up and watch.bound is not None and self.phase == PhaseName.FAULTS:
             self._stop_requests()
 
     def _stop_requests(self) -> None:
         """End the fault phase as soon as its open operations complete."""
-        self._fault_phase = self._phase = replace(self._fault_phase, generator=Each(()))
+        self._phase, self._interrupted_phase = replace(self._fault_phase, generator=Each(())), None
 
     def _invoke_requests(self, now: int) -> None:
         """Give requests to free threads until the generator waits. Move to the next phase when it is done."""
@@ -394,11 +401,13 @@ class Runner:
     def _end_phase(self) -> None:
         ended = self._phase
         self._pool.last_error = ""
-        if ended.name == PhaseName.FAULTS and self._is_probing:
-            self._recovery.violation = self._watch.violation(self._now)
-            if self._recovery.violation is None:
-                self._phase = self._fault_phase
-                return
+        if self._interrupted_phase is not None:
+            self._phase, self._interrupted_phase = self._interrupted_phase, None
+            if violation := self._watch.violation(self._now):
+                self._recovery.violation, self._later_phases = violation, iter(())
+                self._faults.end()
+                self._heal()
+            return
         self._phase_ended_at = self._now
         if ended.name == PhaseName.WARM_UP:
             self._end_warm_up()

@@ -88,8 +88,6 @@ def until_first_symptom(hints: FailureHints, test: Test) -> Test:
         return replace(test, requests=(*(request for request in test.requests if request.at is not None), *probes[:1]))
     if not hints.setup.kind.is_expensive or test.fail_on != "all":
         return test
-    if hints.kind == "crash":
-        return replace(test, stop_on_violation=True)
     failure = failure_of(hints.run)
     finder = failure and failure.finder
     # Only a checker that runs during the test can stop it.

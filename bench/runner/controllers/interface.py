@@ -47,9 +47,6 @@ class FaultController(Protocol):
     def ended(self, unit: int, now: int) -> None:
         """Called when a fault has ended."""
 
-    def crashed(self, ignore_reason: str) -> None:
-        """Called when a server has crashed. `ignore_reason` is the fault type that permits the crash, or ""."""
-
 
 class Until(Struct, frozen=True):
     """Yielded by a controller to wait until `time`, or until `condition` holds."""

@@ -215,9 +215,6 @@ class OutageController:
             # Give the other faults back the time that the outage and its recovery took, apart from the `linger`.
             self._end += max(0, self._wake_at - outage.start - outage.fault.linger)
 
-    def crashed(self, ignore_reason: str) -> None:
-        """Do nothing: the schedule continues after a crash."""
-
     def next_operation_at(self) -> int:
         """The earliest time of the next operation, so that each stage of an outage gets some."""
         if self.current is None or self._test.requests:

@@ -109,9 +109,6 @@ class ScenarioController:
             self._current = None
             self._next_outage = following and following[0]
 
-    def crashed(self, ignore_reason: str) -> None:
-        """Do nothing: the schedule continues after a crash."""
-
     # The requests
 
     def next(self, context: Context) -> Step:

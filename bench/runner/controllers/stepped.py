@@ -89,11 +89,6 @@ class SteppedController(ABC):
     def failed_over(self, unit: int, now: int) -> None:  # noqa: B027
         """Do nothing: failovers are reported only for outages."""
 
-    def crashed(self, ignore_reason: str) -> None:
-        """Further faults would only hide the cause of a crash."""
-        if not ignore_reason:
-            self._until = None
-
     def next(self, context: Context) -> Step:
         return DONE if self._until is None else self._generator.next(context)
 

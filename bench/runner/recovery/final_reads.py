@@ -1,4 +1,4 @@
-"""Retries the final reads of a system that promises to recover. A read that fails for the whole bound is *missed*."""
+"""Retries the final reads. A read that fails for the whole bound is *missed*."""
 
 from collections import Counter, deque
 from collections.abc import Callable

@@ -239,10 +239,6 @@ class AnyClientProbes:
         """As for `Probes`."""
         return self._current_f + normalize_message(self._last_rejection)
 
-    @property
-    def current_probe(self) -> Probe:
-        return self._probes[self._passed_count]
-
     def next(self, context: Context) -> Step:
         if self.missed or self._passed_count == len(self._probes):
             return DONE
@@ -260,7 +256,7 @@ class AnyClientProbes:
         eligible = [thread for thread in context.free if self.uses_all_clients or thread == self._first_thread]
         for thread in eligible:
             if now >= self._retry_at.get(thread, 0):
-                request = self._attempts.request(thread, self.current_probe)
+                request = self._attempts.request(thread, self._probes[self._passed_count])
                 self._probe_by_thread[thread] = self._passed_count
                 self._current_f = request.f
                 return replace(request, thread=thread)
@@ -307,7 +303,7 @@ class LastProbes:
     """
 
     def __init__(self, probe: Probe, threads: Iterable[int], timeout: int) -> None:
-        self.is_served = False
+        self._is_served = False
         self._probe = probe
         self._threads = list(threads)
         self._timeout = timeout
@@ -316,17 +312,17 @@ class LastProbes:
 
     def next(self, context: Context) -> Step:
         self._end = self._end or context.now + self._timeout
-        if not self.is_served and context.now <= self._end:
+        if not self._is_served and context.now <= self._end:
             for thread in filter(context.free.__contains__, self._threads):
                 self._threads.remove(thread)
                 return replace(self._probe(), thread=thread, new_client=True)
-        is_unfinished = self._open_count or (self._threads and not self.is_served)
+        is_unfinished = self._open_count or (self._threads and not self._is_served)
         end = self._end + self._timeout
         return Wait(end) if is_unfinished and context.now < end else DONE
 
     def update(self, update: Update) -> None:
         self._open_count += 1 if update.completion is None else -1
-        self.is_served |= update.completion is not None and update.completion.outcome == "ok"
+        self._is_served |= update.completion is not None and update.completion.outcome == "ok"
 
 
 def retry_pause(elapsed: int, left: int) -> int:

@@ -50,7 +50,6 @@ from ..prepared_run import PreparedRun
 from ..requests.read_only import reads_of
 from ..watch.progress_watch import ProgressWatch
 from .closing_faults import ClosingFaults
-from .final import FinalRequests
 from .final_reads import FinalReads
 from .final_writes import FinalWrites
 from .keyed_probes import KeyedProbes
@@ -62,6 +61,7 @@ PROGRAM_ATTEMPTS: Final = 3
 REPLACED_CLIENTS: Final = "unlike in the course, clerks that time out are replaced: check if a server waits for one"
 
 type Phases = Iterator[Phase]
+type FaultPhases = Generator[Phase, None, Unit]
 
 
 class _Requirement(NamedTuple):
@@ -91,7 +91,7 @@ class Recovery:
         self.bound = test.timeout if watch.bound is None else watch.bound
         """How long after the heal a client may have to wait (nanoseconds)."""
         self.violation: Liveness | None = None
-        """A violation from before the heal, or a slow failover. It ends the run."""
+        """The violation that `ProgressWatch` has found, which ends the run."""
         self.has_lost_servers = False
         self._prepared = prepared
         self._test = test
@@ -117,7 +117,6 @@ class Recovery:
         self._succeeded_functions: set[str] = set()
         self._used_keys: set[Value] = set()
         self._first_unfinished_at = NEVER
-        self._last_completed_at = 0
         # Clients of external programs (`foreign`) hold connections, so a new client may succeed where one hangs.
         has_sessions = system.processes is not None or system.fault_model.foreign
         self._drops_requests = may_drop_requests(system) and self._promises
@@ -126,7 +125,6 @@ class Recovery:
         # `sockets` and `traced` mean simulated asyncio services and simulated external programs.
         self._backs_off = system.fault_model.sockets or system.fault_model.traced
 
-        self._roles_before: Mapping[str, str] = {}
         self._requirements: list[_Requirement] = []
         self._final_reads: FinalReads | None = None
         self._final_writes = FinalWrites(lambda key: self._keyed.write_to(key), test.keys)
@@ -139,7 +137,6 @@ class Recovery:
     def completed(self, thread: int, op: Invocation, completion: Completion) -> None:
         self._final_writes.record(thread, op, completion)
         self._used_keys.add(op.key)
-        self._last_completed_at = completion.time
         if completion.outcome != "ok":
             self._first_unfinished_at = min(self._first_unfinished_at, completion.time)
             return
@@ -164,8 +161,7 @@ class Recovery:
             self._attempt_timeout = min(self._test.timeout, self.bound // PROGRAM_ATTEMPTS)
         if self._prepared.plan.outline.ends_with_checks:  # An application's checks follow the faults directly.
             self.use(Calls(self._calls.faults, probes=()))
-        if self.violation is None:
-            yield from (self._fixed_phases if self._is_fixed else self._usual_phases)(first_fault_id)
+        yield from (self._fixed_phases if self._is_fixed else self._usual_phases)(first_fault_id)
 
     @property
     def remaining_clients(self) -> tuple[int, ...]:
@@ -271,63 +267,46 @@ class Recovery:
             self.use(calls)
             yield self._each_client(self._at_each_server(calls.probes))
 
-    def _closing_fault(self, fault: Fault, probes: Sequence[Probe]) -> Generator[Phase, None, Unit]:
+    def _closing_fault(self, fault: Fault, probes: Sequence[Probe], *, is_repeated: bool = False) -> FaultPhases:
         """Run the fault and its probes. Without `probes`, the servers that it takes away decide on them."""
-        unit = yield from self._begin(fault)
+        assert isinstance(fault.at, Trigger)
+        yield self._away(After(fault.at.wait, Each(())))  # `Each(())` has no requests, so this only waits.
+        roles = self._watch.status().roles()
+        yield Phase(PhaseName.AWAY, Each(()), self._deadline, begins=fault)
+        unit, availability = self._units[fault.unit], self._availability
         if not fault.until_served:
             yield self._away(After(fault.lasts, Each(())), ends=fault)
             yield self._any_client(probes, self.bound, required_by=unit)
             return unit
-        # The first try may come too early for a replica that is catching up, unless the `Tolerance` says otherwise.
-        availability, roles = self._availability, self._roles_before
+
+        # A replica may still be catching up, unless the `Tolerance` rules that out. So if the first try is slow, the
+        # absence is repeated in a healthy cluster. It is then an outage, which `ProgressWatch` limits.
         away = availability.taken_by(unit)
-        is_certain = availability.is_in_tolerance(away)
-        probes = () if self._strands_all(away) else probes or self._probes_without(unit)
-        first_try = self._any_client(
-            probes, self.bound if is_certain else availability.limit, away, required_by=unit if is_certain else None
-        )
-        yield first_try
+        probes = probes or self._probes_without(unit)
+        is_final = is_repeated or self._watch.outage is not None
+        if is_final:
+            attempt = self._any_client(probes, self.bound + 2 * availability.limit, away, required_by=unit)
+        elif availability.is_in_tolerance(away):
+            attempt = self._any_client(probes, self.bound, away, required_by=unit)
+        else:
+            attempt = self._any_client(probes, availability.limit, away)
+        yield attempt
         yield self._away(Each(()), ends=fault)
-        assert isinstance(first_try.generator, AnyClientProbes)
-        if away and first_try.generator.longest_wait >= availability.limit and self._goes_on:
+        assert isinstance(attempt.generator, AnyClientProbes)
+        if away and not is_final and attempt.generator.longest_wait >= availability.limit and self._goes_on:
             yield self._each_client(dict.fromkeys(self._threads, probes[:1]), unit)
             if self._goes_on:
-                yield from self._outage(self._closing_faults.repeated(unit, roles), probes)
+                yield from self._closing_fault(self._closing_faults.repeated(unit, roles), probes, is_repeated=True)
         return unit
-
-    def _outage(self, fault: Fault, probes: Sequence[Probe]) -> Phases:
-        """Repeat an absence in a healthy cluster, which must serve within the limit of an outage."""
-        unit = yield from self._begin(fault)
-        away = self._availability.taken_by(unit)
-        attempt = self._any_client(() if self._strands_all(away) else probes, self._availability.limit, away)
-        yield attempt
-        assert isinstance(attempt.generator, AnyClientProbes)
-        if away and attempt.generator.missed:
-            last = LastProbes(attempt.generator.current_probe, self._threads, self._test.timeout)
-            yield Phase(PhaseName.AWAY, last, self._deadline, awaits_responses=False)
-            if not last.is_served:
-                since = attempt.generator.since or 0
-                self.violation = self._availability.violation(unit, since, self._last_completed_at)
-        yield self._away(Each(()), ends=fault)
-
-    def _begin(self, fault: Fault) -> Generator[Phase, None, Unit]:
-        assert isinstance(fault.at, Trigger)
-        yield self._away(After(fault.at.wait, Each(())))  # `Each(())` has no requests, so this only waits.
-        self._roles_before = self._watch.status().roles()
-        yield Phase(PhaseName.AWAY, Each(()), self._deadline, begins=fault)
-        return self._units[fault.unit]
 
     def _final_phases(self) -> Phases:
         """Failed final reads are retried: for the bound if the system promises to recover, and otherwise briefly."""
         calls, is_read = self._calls, self._prepared.workload.changes_nothing
         final = Each(calls.final) if isinstance(calls.final, tuple) else calls.final
         timeout = max(self._test.timeout, self.bound)
-        if self._promises:
-            final = self._final_reads = FinalReads(
-                final, is_read, timeout, lambda: self.first_failure() is not None, self._must_succeed
-            )
-        else:
-            final = FinalRequests(final, is_read, timeout)
+        final = self._final_reads = FinalReads(
+            final, is_read, timeout, lambda: self._promises and self.first_failure() is not None, self._must_succeed
+        )
         if self._drops_requests:
             timeout = self._test.timeout  # A longer wait would only delay the retry.
         yield Phase(PhaseName.FINAL, After(calls.settle, final), lambda thread, now: now + timeout)
@@ -397,8 +376,7 @@ class Recovery:
 
     def _probes_without(self, absence: Unit) -> Sequence[Probe]:
         away = self._availability.taken_by(absence)
-        is_scheduled = absence.fault.after_heal and self._closing_faults.scheduled_count
-        if is_scheduled or self._availability.is_declared(away):
+        if self._availability.is_declared(away):
             return _repeated(self._key_reads) if self._reads_first else self._calls.probes
         writes = map(self._final_writes.write_factory, self._availability.keys_written_without(away))
         return [*filter(None, writes)][: self._test.keys]
@@ -430,7 +408,7 @@ class Recovery:
     def _is_stuck(self) -> bool:
         """Whether liveness has failed, and no client was served for a whole bound."""
         is_stuck = any(isinstance(probes, Probes) and probes.is_stuck for probes, _ in self._requirements)
-        return (is_stuck and not self.has_lost_servers) or self.violation is not None
+        return is_stuck and not self.has_lost_servers
 
     def _describe(self, missed: _Requirement) -> Sequence[str]:
         """Return the sentence for the first missed probe, followed by notes."""
@@ -462,7 +440,7 @@ class Recovery:
 
     def _must_succeed(self, request: Request, thread: int) -> bool:
         """Whether a final read does not depend on a server that has failed permanently. Its input may name one."""
-        return request.input not in [*self._watch.crashed] and not self._is_stranded(thread)
+        return self._promises and request.input not in [*self._watch.crashed] and not self._is_stranded(thread)
 
     def _is_stranded(self, thread: int) -> bool:
         return self._availability.is_stranded(thread, self._watch.crashed)

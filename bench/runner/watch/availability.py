@@ -36,7 +36,8 @@ class Availability:
         self.limit = FAILOVERS_PER_OUTAGE * (model.failover or 0) or model.liveness or 0
         self.recovery_time = max(model.liveness or 0, model.repair)
         """A cluster is *healthy* at its start, and again after this time without faults."""
-        self.is_requested = "away" in map(str.strip, setup.test.faults.split(","))
+        is_scheduled = not setup.test.requests and any(fault.until_served for fault in setup.test.schedule)
+        self._is_requested = is_scheduled or "away" in map(str.strip, setup.test.faults.split(","))
         self._groups = setup.groups
         self._has_contact = setup.system.processes is not None or setup.system.database is not None
         self._contacts = setup.contacts
@@ -53,10 +54,6 @@ class Availability:
         if fault_id in self._active:
             unit, _ = self._active.pop(fault_id)
             self._ended.append(unit)
-
-    def healed(self) -> None:
-        for fault_id in [*self._active]:
-            self.fault_ended(fault_id)
 
     def succeeded(self, op: Invocation) -> None:
         """An isolated server may still serve clients, so only stopped ones count as absent."""
@@ -92,7 +89,7 @@ class Availability:
     def is_declared(self, servers: Iterable[str]) -> bool:
         """Whether the system promises to serve every key without a minority of these servers' groups."""
         is_one_replicated_group = bool(self._model.failover) and len(self._model.groups) == 1
-        return self.is_requested or is_one_replicated_group or self.is_in_tolerance(servers)
+        return self._is_requested or is_one_replicated_group or self.is_in_tolerance(servers)
 
     def keys_written_without(self, away: Iterable[str]) -> list[Value]:
         return [key for key, servers in self._written_without.items() if servers.issuperset(away)]
