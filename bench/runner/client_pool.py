@@ -192,6 +192,10 @@ class ClientPool:
             self.open[operation] = replace(pending, deadline=deadline + pending.op.pause)
         self._find_next_deadline()
 
+    def abandon_all(self, now: int) -> None:
+        self.reset_deadlines(now)
+        self.expire(now, is_healed=False)
+
     def call_workload[T, R](self, method: Callable[[T], R], argument: T) -> R:
         """Call the workload's code, which may be a user's, and report its exceptions as ContractError."""
         try:

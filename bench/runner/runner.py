@@ -354,6 +354,7 @@ class Runner:
         """Interrupt the workload to probe a system that seems stuck. If a wait is in vain, the ending decides."""
         watch = self._watch
         if watch.suspects(self._now) and (probes := self._pool.call_workload(self._recovery.last_probes, watch.outage)):
+            self._pool.abandon_all(self._now)
             self._interrupted_phase = self._phase
             self._phase = Phase(self.phase, probes, self._fault_phase.deadline, awaits_responses=False)
         elif self._faults.wait.has_given_up and watch.bound is not None and self.phase == PhaseName.FAULTS:
@@ -455,8 +456,7 @@ class Runner:
             self._awaits_runtime = True
         self._has_passed_probes |= phase.name in (PhaseName.FINAL, PhaseName.DONE)
         if phase.name == PhaseName.DONE:  # After a violation, no response is worth waiting for.
-            self._pool.reset_deadlines(self._now)
-            self._pool.expire(self._now, is_healed=False)
+            self._pool.abandon_all(self._now)
         if phase.name == PhaseName.FINAL:
             self._first_final = self._pool.invoked_count
         if phase.name in AFTER_FINAL and self._first_final_write is None:

@@ -10,7 +10,7 @@ bound. Further attempts get 1 s each, until the probe is missed at 10 s. A rejec
 """
 
 from collections import Counter
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 
 from splitbrain.histories.operation import Value
@@ -296,33 +296,27 @@ class AnyClientProbes:
 
 
 class LastProbes:
-    """A generator in which each thread sends the probe once more, in a new session, after a time limit has passed.
+    """A generator in which each free thread sends the probe once more, in a new session, after a time limit.
 
-    The earlier attempts may have asked the wrong server, or have waited on a dead connection. A thread that stays busy
-    for longer than the `timeout` of an attempt is left out.
+    The earlier attempts may have asked the wrong server, or have waited on a dead connection.
     """
 
-    def __init__(self, probe: Probe, threads: Iterable[int], timeout: int) -> None:
-        self._is_served = False
+    def __init__(self, probe: Probe, timeout: int) -> None:
         self._probe = probe
-        self._threads = list(threads)
         self._timeout = timeout
-        self._end: int | None = None
-        self._open_count = 0
+        self._threads: set[int] = set()
+        self._end = self._open_count = 0
 
     def next(self, context: Context) -> Step:
         self._end = self._end or context.now + self._timeout
-        if not self._is_served and context.now <= self._end:
-            for thread in filter(context.free.__contains__, self._threads):
-                self._threads.remove(thread)
+        for thread in context.free:
+            if thread not in self._threads:
+                self._threads.add(thread)
                 return replace(self._probe(), thread=thread, new_client=True)
-        is_unfinished = self._open_count or (self._threads and not self._is_served)
-        end = self._end + self._timeout
-        return Wait(end) if is_unfinished and context.now < end else DONE
+        return Wait(self._end) if self._open_count and context.now < self._end else DONE
 
     def update(self, update: Update) -> None:
         self._open_count += 1 if update.completion is None else -1
-        self._is_served |= update.completion is not None and update.completion.outcome == "ok"
 
 
 def retry_pause(elapsed: int, left: int) -> int:

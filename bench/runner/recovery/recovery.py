@@ -150,7 +150,7 @@ class Recovery:
     def last_probes(self, outage: Unit | None) -> LastProbes | None:
         """Return the probes that decide on a suspicion of `ProgressWatch`, if the workload has any."""
         probes = self._probes_without(outage) if outage else self._calls.probes or self._calls._last_probes
-        return LastProbes(probes[0], self._threads, self._test.timeout) if probes else None
+        return LastProbes(probes[0], self._test.timeout) if probes else None
 
     def phases(self, first_fault_id: int) -> Phases:
         """Yield each phase once the one before has ended."""

@@ -104,6 +104,8 @@ class ProgressWatch:
             if self._healthy_at == NEVER:
                 self._healthy_at = op.time + self.availability.recovery_time
         self._unserved_since = op.time
+        if self.outage is not None and self.outage.fault.after_heal:  # These requests are probes already.
+            self.wake = op.time + self.availability.limit
 
     def completed(self, op: Invocation, completion: Completion) -> None:
         if completion.outcome == "ok" and completion.output is not False:

@@ -164,17 +164,17 @@ def test_a_chosen_request_without_a_time_comes_after_heal_and_must_succeed() -> 
 
 
 @pytest.mark.parametrize(
-    ("final", "tries"),
-    [
-        (Request("txn", input=(("r", 1, None),)), 3),
-        (Request("txn", input=(("r", 1, None),), thread=0), 1),
-        (Request("txn", input=(("r", 1, None), ("w", 1, 1))), 1),
-    ],
+    ("final", "is_retried"),
+    [(Request("txn", input=(("r", 1, None),)), True), (Request("txn", input=(("r", 1, None), ("w", 1, 1))), False)],
 )
-def test_without_promised_recovery_each_client_retries_a_final_read_at_most_once(final: Request, tries: int) -> None:
+def test_without_promised_recovery_a_final_read_is_retried_only_for_the_timeout(final, is_retried) -> None:
     runtime = ScriptedRuntime(lambda op: (1, Completed(op.operation, "fail", None)) if op.f == "txn" else ok(op))
-    _, events = drive(runtime, example(beyond_tolerance=True), workload=constant_workload(final=(final,)))
-    assert sum(isinstance(event, Invocation) and event.f == "txn" for event in events) == tries
+    test = example(beyond_tolerance=True)
+    runner, events = drive(runtime, test, workload=constant_workload(final=(final,)))
+    times = [event.time for event in events if isinstance(event, Invocation) and event.f == "txn"]
+    assert (len(times) > 1) == is_retried
+    assert times[-1] - times[0] <= test.timeout + MILLISECOND
+    assert not runner.summary.liveness.is_violated
 
 
 @pytest.mark.parametrize(
