@@ -13,6 +13,7 @@ from typing import Final
 
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value
+from splitbrain.nemesis.family import KILLS
 from splitbrain.nemesis.fault import Unit
 from splitbrain.nemesis.faults.stops import max_unavailable, tolerated_absences
 from splitbrain.nemesis.topology import split
@@ -47,6 +48,10 @@ class Availability:
         self._written_without: defaultdict[Value, set[str]] = defaultdict(set)
 
     def fault_began(self, unit: Unit, now: int) -> None:
+        if unit.fault.family in KILLS:  # Its end restarts even a server that an earlier fault has paused.
+            for earlier, _ in [*self._active.values()]:
+                if {*earlier.nodes} & {*unit.nodes}:
+                    self.fault_ended(earlier.fault.unit)
         if unit.nodes or unit.chosen:
             self._active[unit.fault.unit] = unit, now
 
