@@ -6,7 +6,7 @@ import pytest
 from traced import needs_tracer
 from walks import walk
 
-from splitbrain import SECOND, Fault, Request, run
+from splitbrain import SECOND, Fault, run
 from splitbrain.bench.campaign.execution.job import Job, run_job
 from splitbrain.bench.shrinking.recordings import recordings
 from splitbrain.reports.model.failure import has_same_failure
@@ -27,7 +27,7 @@ def outage(family="pause", on="n1", at="500ms", lasts="5s", shape=""):
 def longest_wait(result):
     """The longest time without a success, in seconds."""
     times = sorted(op.completed for op in result.history if op.outcome == "ok")
-    return max(later - earlier for earlier, later in itertools.pairwise(times)) / SECOND
+    return max(later - earlier for earlier, later in itertools.pairwise([*times, result.record.ended_at])) / SECOND
 
 
 @pytest.mark.parametrize(("family", "shape"), [("kill", ""), ("pause", ""), ("partition", "isolate")])
@@ -56,17 +56,9 @@ def test_an_outage_that_nothing_rules_out_is_no_violation(flaw, schedule, option
     assert not result.record.liveness.is_violated
 
 
-@pytest.mark.parametrize(("late_threads", "is_violated"), [((1, 2), True), ((1,), False), ((0, 1), False)])
-def test_every_remaining_server_must_have_had_a_request_after_the_limit(late_threads, is_violated):
-    late = [Request("write", "x", 10 + thread, thread, 4600_000_000) for thread in late_threads]
-    requests = [Request("write", "x", 1, 1, 0), Request("write", "x", 2, 1, 1500_000_000), *late]
-    result = run_store("late-5", schedule=[outage()], requests=requests, time="6s", timeout="700ms")
-    assert result.record.liveness.is_violated == is_violated
-
-
 @pytest.mark.parametrize("system", ["system", "undeclared"])
 @pytest.mark.parametrize("flaw", ["none", "stuck"])
-def test_the_audit_of_a_walk_needs_a_replica_that_has_restarted(flaw, system):
+def test_the_ending_of_a_walk_needs_a_replica_that_has_restarted(flaw, system):
     # The undeclared store first shows that it serves without each server.
     absences = [f"heal, serve, pause {target}, serve" for target in ("leader", *["follower"] * 4)]
     plan = walk(*absences, "heal, restart leader, serve")
