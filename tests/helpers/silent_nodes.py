@@ -2,7 +2,7 @@
 
 single      registers and a queue on one durable server
 replicated  registers on a majority (Attiya, Bar-Noy and Dolev 1995), which must include s1 until a failover
-sharded     the same servers, but each key is on only one of them
+sharded     the same servers, but each key is on only one of them, or with `three_copies` on three of five
 """
 
 from dataclasses import replace
@@ -99,18 +99,19 @@ class Replica(Node):
 
 
 class QuorumClient(ClientNode):
-    def __init__(self, servers, is_sharded):
-        self.servers, self.is_sharded = servers, is_sharded
+    def __init__(self, servers, copies):
+        self.servers, self.copies = servers, copies or len(servers)
         self.offer = None
 
     def on_invoke(self, ctx, op):
         self.op = op
-        self.owners = [self.servers[ord(op.key[-1]) % len(self.servers)]] if self.is_sharded else self.servers
+        first = ord(op.key[-1]) % len(self.servers)
+        self.owners = (2 * self.servers)[first : first + self.copies]
         self.begin_round(ctx, 1, Version())
 
     def begin_round(self, ctx, number, version):
         self.offer, self.versions = Offer((self.op.operation, number), self.op.key, version), {}
-        self.needs_leader = not self.is_sharded
+        self.needs_leader = self.copies == len(self.servers)
         self.on_timer_retry(ctx)
 
     def on_timer_retry(self, ctx):
@@ -139,10 +140,10 @@ def deploy_single(servers, bug):
     return Deployment({"s1": partial(Single, bug)}, {"s1": "server"}, partial(SingleClient, ["s1"]))
 
 
-def deploy_replicas(servers, bug, is_sharded=False):
+def deploy_replicas(servers, bug, copies=None):
     names = [f"s{number + 1}" for number in range(servers)]
     nodes = dict.fromkeys(names, partial(Replica, bug, names[1:]))
-    return Deployment(nodes, dict.fromkeys(names, "server"), partial(QuorumClient, names, is_sharded))
+    return Deployment(nodes, dict.fromkeys(names, "server"), partial(QuorumClient, names, copies))
 
 
 def model(failover=None, liveness=BOUND, **tolerance):
@@ -167,7 +168,10 @@ replicated = System(
     bugs={name: Bug(name, name) for name in ("stuck-replica", "slow-failover")},
     fault_model=model(kill=1, pause=1),
 )
-sharded = replace(replicated, name="sharded", deploy=partial(deploy_replicas, is_sharded=True))
+sharded = replace(replicated, name="sharded", deploy=partial(deploy_replicas, copies=1))
+three_copies = replace(
+    sharded, servers=5, deploy=partial(deploy_replicas, copies=3), fault_model=model(kill=2, pause=2)
+)
 with_failover = replace(replicated, fault_model=model("1s", "15s", kill=1, pause=1))
 
 TOLERANCES = {

@@ -21,7 +21,7 @@ SELECTIONS = {
 
 
 def closing_effects(result):
-    return [each for each in result.record.effects if each.count and each.started > result.record.healed_at]
+    return [each for each in result.record.effects if each.targets and each.started > result.record.healed_at]
 
 
 def has_restarted(result, server):
@@ -47,7 +47,7 @@ def test_a_replica_that_is_stuck_since_its_restart_fails_the_run(bug):
 
 
 @pytest.mark.slow
-@pytest.mark.long_except("with_failover-stuck-replica")
+@pytest.mark.long
 @pytest.mark.usefixtures("in_tmp_path")
 @pytest.mark.parametrize("bug", ["stuck-replica", "none"])
 @pytest.mark.parametrize("system", ["with_failover", "replicated"])
@@ -55,7 +55,7 @@ def test_a_campaign_of_ten_seeds_finds_a_stuck_replica(cli, system, bug):
     options = "" if bug == "none" else f"--bug {bug}"
     command = f"campaign silent_nodes:{system} {options} --seeds 10 -j1 --no-shrink --max-failures 1"
     output = cli(command, expect=0 if bug == "none" else 1).output
-    assert ("no service from a majority" in output) == (bug != "none")
+    assert ("INVALID replicated: liveness" in output) == (bug != "none")
 
 
 @pytest.mark.slow
@@ -75,11 +75,12 @@ def test_a_server_must_serve_after_its_restart(bug, exit_code):
 
 
 @pytest.mark.slow
-@pytest.mark.long_except("10")
+@pytest.mark.long_except("sharded-10", "three_copies-10")
 @pytest.mark.parametrize("count", [10, 100])
-def test_unreplicated_shards_pass(count):
+@pytest.mark.parametrize("system", ["sharded", "three_copies"])
+def test_shards_that_need_their_own_servers_pass(system, count):
     for seed in range(count):
-        assert not (result := run("silent_nodes:sharded", seed=seed)).found_by, result
+        assert not (result := run(f"silent_nodes:{system}", seed=seed)).found_by, result
 
 
 def test_a_write_at_a_server_whose_pause_a_kill_has_ended_shows_no_replication():
@@ -89,6 +90,17 @@ def test_a_write_at_a_server_whose_pause_a_kill_has_ended_shows_no_replication()
         Fault(family="pause", on="s1", at="7s", lasts="8s"),
     ]
     result = run("silent_nodes:sharded", seed=1, faults=schedule, keys=1, time="16s", rate=10)
+    assert not result.record.liveness.is_violated, result
+
+
+def test_writes_without_one_server_each_do_not_show_that_both_may_be_absent():
+    """The only key is on s1, s2 and s3."""
+    schedule = [
+        Fault(family="pause", on="s2", at="100ms", lasts="1s"),
+        Fault(family="pause", on="s3", at="2s", lasts="1s"),
+        Fault(family="pause", on="s2,s3", at="8s", lasts="8s"),
+    ]
+    result = run("silent_nodes:three_copies", seed=1, faults=schedule, keys=1, time="17s", rate=10)
     assert not result.record.liveness.is_violated, result
 
 
@@ -148,7 +160,7 @@ class TestAFollowerThatDeadlocksAfterASuspension:
         result = next(result for result in self.runs("deadlock", "stall", 20) if result.found_by)
         assert "n1 and n3 served no client" in result.record.sentence
         assert any(each.family == "stall" and each.targets == ("n3",) for each in result.record.effects)
-        assert all(op.outcome == "ok" for op in result.history if op.completed < result.record.healed_at)
+        assert result.record.liveness.since > result.record.healed_at
 
     @pytest.mark.parametrize(("flaw", "faults"), [("none", "stall"), ("deadlock", "pause")])
     def test_it_needs_both_the_flaw_and_a_suspension(self, flaw, faults):

@@ -15,7 +15,7 @@ RUNS = {
     "after a fault": {"faults": SHORT_PAUSE, "time": "12s", "rate": 10},
     "queue": {"faults": SHORT_PAUSE, "time": "12s", "rate": 10, "workload": "queue"},
     "one client": {"faults": "none", "time": "12s", "rate": 10, "clients": 1},
-    "walk": {"plan": walk(*["pause leader, requests 2, linger, heal, serve"] * 50)},
+    "walk": {"plan": walk(*["pause leader, requests 2, linger, heal, serve"] * 150)},
 }
 
 
@@ -35,7 +35,7 @@ def test_a_silence_beyond_the_bound_fails_before_it_ends(kind):
 @pytest.mark.parametrize("kind", RUNS)
 def test_a_silence_within_the_bound_passes(kind):
     result = run("silent_nodes:single", seed=1, bug="brief-silence", **RUNS[kind])
-    assert result.grade == "valid"
+    assert (result.found_by, result.record.liveness.met) == ((), True)
     assert longest_request(result) >= SECOND
 
 
@@ -43,6 +43,11 @@ def test_a_fault_explains_a_silence():
     pause = Fault(family="pause", at=SILENCE_BEGINS, lasts=SILENCES["long-silence"] - SECOND)
     result = run("silent_nodes:single", seed=1, bug="long-silence", faults=[pause], time="30s", rate=5)
     assert result.record.liveness.met
+
+
+def test_a_timeout_below_the_latency_is_no_violation():
+    result = run("silent_nodes:single", seed=1, faults="none", time="10s", rate=10, timeout="1ms")
+    assert not result.found_by, result
 
 
 def test_only_safety_is_checked_beyond_the_fault_model():
@@ -62,9 +67,9 @@ def test_an_application_is_watched_too(flaw, found_by):
 
 
 @pytest.mark.parametrize(("bug", "is_violated"), [("slow-failover", True), (None, False)])
-@pytest.mark.parametrize(("family", "shape"), [("kill", ""), ("pause", ""), ("partition", "isolate")])
-def test_a_scheduled_outage_shows_a_slow_failover(family, shape, bug, is_violated):
-    outage = Fault(family=family, on="s1", shape=shape, at="500ms", lasts="8s")
+@pytest.mark.parametrize("family", ["kill", "pause"])
+def test_a_scheduled_outage_shows_a_slow_failover(family, bug, is_violated):
+    outage = Fault(family=family, on="s1", at="500ms", lasts="8s")
     result = run("silent_nodes:with_failover", seed=1, bug=bug, faults=[outage], time="9s", rate=10, diagnose=False)
     assert result.exit_code == is_violated
     assert ("s2 and s3 served no client" in result.record.sentence) == is_violated

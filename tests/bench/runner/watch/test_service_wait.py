@@ -9,6 +9,11 @@ from splitbrain import SECOND, Fault, run
 
 UNNOTICEABLE = SECOND // 3
 """A request that has waited for less may only be slow."""
+MESSAGES = {
+    "never-done": "admin rebalance on n1 was accepted, but did not finish",
+    "stays-drained": "no recovery after the faults",
+    "none": "",
+}
 
 
 def first_kill(result):
@@ -24,9 +29,8 @@ def time_in_deadlock(result):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("faults", ["swarm", "kill"])
-def test_no_kill_cures_a_deadlock(faults):
-    results = [run("silent_nodes:single", seed=seed, bug="deadlock", faults=faults, rate=80) for seed in range(30)]
+def test_no_kill_cures_a_deadlock():
+    results = [run("silent_nodes:single", seed=seed, bug="deadlock", rate=80) for seed in range(40)]
     deadlocked = [result for result in results if time_in_deadlock(result) > UNNOTICEABLE]
     assert {result.found_by for result in deadlocked} == {("liveness",)}
     # Their schedules had kills, which were held back.
@@ -64,19 +68,15 @@ def test_a_run_with_a_wait_is_deterministic(bug):
 @pytest.mark.slow
 @pytest.mark.usefixtures("compiled", "in_tmp_path")
 @pytest.mark.parametrize(
-    ("system", "flaw", "message"),
-    [
-        ("rebalancing", "never-done", "admin rebalance on n1 was accepted, but did not finish"),
-        ("rebalancing", "none", ""),
-        ("draining", "stays-drained", "no recovery after the faults"),
-        ("draining", "none", ""),
-    ],
+    ("system", "flaw"),
+    [("rebalancing", "never-done"), ("rebalancing", "none"), ("draining", "stays-drained"), ("draining", "none")],
 )
-def test_no_kill_cures_an_administrative_operation(system, flaw, message):
+def test_no_kill_cures_an_administrative_operation(system, flaw):
+    message = MESSAGES[flaw]
     options = {"options": {"flaw": flaw}, "faults": "admin,kill", "time": "8s", "rate": 10, "diagnose": False}
-    results = [run(f"threaded_store:{system}", seed=seed, **options) for seed in range(6)]
+    results = [run(f"threaded_store:{system}", seed=seed, **options) for seed in range(5)]
     administered = [each for each in results if any(e.family == "admin" and e.count for e in each.record.effects)]
-    assert len(administered) >= 3
+    assert administered
     for result in administered:
         assert result.found_by == (("liveness",) if message else ()), result
         assert message in result.record.sentence

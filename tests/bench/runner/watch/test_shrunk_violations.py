@@ -12,7 +12,7 @@ NOISE = Fault(family="messages.delay", at="100ms", lasts="200ms", rate=0.5, dela
 OUTAGE = Fault(family="pause", on="s1", at="20s", lasts="8s")
 ONLY_THE_ENDING = Plan([], Outline("1s"))
 VIOLATIONS = {  # system, bug, settings, reason, and the most faults and successful operations that remain
-    "calm": ("single", "deadlock", {}, "calm", 0, 20),
+    "calm": ("single", "long-silence", {"time": "12s", "rate": 5}, "calm", 0, 1),
     "scheduled outage": (
         "with_failover", "slow-failover", {"faults": [NOISE, OUTAGE], "time": "30s", "rate": 3}, "outage", 1, 3,
     ),
@@ -38,4 +38,4 @@ def test_a_violation_shrinks_to_a_regression_test(kind):
 
     repaired = run(replace(shrunk.test, bug=None))
     assert repaired.exit_code == 0, repaired
-    assert repaired.record.liveness.met
+    assert all(op.outcome == "ok" for op in repaired.history)
