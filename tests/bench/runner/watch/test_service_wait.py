@@ -57,6 +57,14 @@ def test_a_users_schedule_keeps_its_times_and_gets_no_further_fault(bug):
         assert time_in_deadlock(result) > UNNOTICEABLE
 
 
+def test_a_users_schedule_outlasts_a_fault_that_stops_all_service():
+    loss = Fault(family="messages.loss", rate=1.0, at="1s", lasts="22s")
+    schedule = [loss, Fault(family="kill", at="26s", lasts="1s")]
+    record = run("silent_nodes:single", seed=1, faults=schedule, time="30s", rate=20).record
+    assert [effect.stopped for effect in record.effects] == [23 * SECOND, 27 * SECOND]
+    assert record.liveness.met
+
+
 @pytest.mark.parametrize("bug", ["deadlock", "brief-silence"])
 def test_a_run_with_a_wait_is_deterministic(bug):
     first, second = (run("silent_nodes:single", seed=1, bug=bug, faults="pause") for _ in range(2))
