@@ -356,7 +356,7 @@ class Runner:
         if watch.suspects(self._now) and (probes := self._pool.call_workload(self._recovery.last_probes, watch.outage)):
             self._pool.abandon_all(self._now)
             self._interrupted_phase = self._phase
-            self._phase = Phase(self.phase, probes, self._fault_phase.deadline, awaits_responses=False)
+            self._phase = Phase(self.phase, probes, probes.deadline, awaits_responses=False)
         elif self._faults.wait.has_given_up and watch.bound is not None and self.phase == PhaseName.FAULTS:
             self._stop_requests()
 

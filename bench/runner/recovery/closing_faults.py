@@ -3,12 +3,14 @@
 With all servers up, clients are served even if one replica is stuck or failover never works. Likewise, a damaged disk
 shows only when its server restarts. For n1, n2 and n3, of which n1 leads:
 
-    pause n2    pause n3    pause n1    kill n1    kill n2    kill n3
+    pause n2    pause n3    pause n1    kill n1    kill n2    kill n3    pause a follower    pause the other
 
-The leader comes last, because a failover could repair a follower, and a restart could repair any server. These faults
-stay within the fault model and the selected faults. A user's schedule gets only its own, at the moment `served`.
+The leader comes last, because a failover could repair a follower, and a restart could repair any server. The last two
+pauses need each server again, in case its restart has broken it. These faults stay within the fault model and the
+selected faults. A user's schedule gets only its own, at the moment `served`.
 """
 
+from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import batched, count, zip_longest
 from typing import Any, Final
@@ -16,6 +18,7 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from splitbrain.nemesis.cluster.state import PRIMARY_ROLES
+from splitbrain.nemesis.family import STOPS
 from splitbrain.nemesis.fault import Fault, Trigger, Unit
 from splitbrain.nemesis.faults.stops import tolerated_absences
 from splitbrain.nemesis.schedule_file import is_schedule_file
@@ -62,8 +65,10 @@ class ClosingFaults:
             if fault.at.follows in (None, *self._units):
                 yield fault
         if self._families:
-            yield from self._absences()
-            yield from self._restarts()
+            yield from self._absences(with_leaders=True)
+            if restarts := self._restarts():
+                yield from restarts
+                yield from self._absences(with_leaders=False)
 
     def repeated(self, absence: Unit, roles_before: Mapping[str, str]) -> Fault:
         """Return the absence again, for a healthy cluster. If it took a leader away, it takes the present one."""
@@ -79,56 +84,59 @@ class ClosingFaults:
         at = replace(SERVED, wait=availability.recovery_time)
         return replace(absence.fault, unit=next(self._ids), at=at, on=on)
 
-    def _absences(self) -> Iterator[Fault]:
+    def _absences(self, *, with_leaders: bool) -> Iterator[Fault]:
         """The groups that declare their availability lose servers together, which saves time."""
-        availability = self._watch.availability
+        availability, roles = self._watch.availability, self._watch.status().roles()
         selected = {*self._families, *(each for name in self._families for each in IMPLIED_ABSENCES.get(name, ()))}
-        for family, groups in self._groups_by_family([name for name in ABSENCES if name in selected]).items():
-            rounds_by_group = [rounds for group in groups if (rounds := self._absence_rounds(group))]
-            declared = [rounds for rounds in rounds_by_group if availability.is_declared(rounds[0])]
-            others = [away for rounds in rounds_by_group if rounds not in declared for away in rounds]
-            for away in (*_together(declared), *filter(availability.keys_written_without, others)):
-                if not availability.strands_all((*away, *self._watch.crashed)):
-                    shape = "isolate" if family == "partition" else ""
-                    lasts = 2 * availability.recovery_time
-                    yield self._fault(family, away, self._model.repair, lasts=lasts, until=SERVED, shape=shape)
+        together: defaultdict[str, list[Rounds]] = defaultdict(list)
+        absences: list[tuple[str, tuple[str, ...]]] = []
+        for group in dict.fromkeys(self._groups.values()):
+            voters = sorted(availability.voters(group, roles), key=lambda name: roles.get(name) in PRIMARY_ROLES)
+            most = tolerated_absences(self._model, group, len(voters))
+            family, rounds = self._rounds(voters, most, [name for name in ABSENCES if name in selected])
+            rounds = rounds[:-1][:FOLLOWER_ROUNDS] + (rounds[-1:] if with_leaders else [])
+            if availability.is_declared(voters):
+                together[family].append(rounds)
+            else:
+                absences += ((family, away) for away in rounds)
+        for family, away in (*_merged(together), *absences):
+            if not availability.strands_all((*away, *self._watch.crashed)):
+                shape, lasts = "isolate" if family == "partition" else "", 2 * availability.recovery_time
+                yield self._fault(family, away, self._model.repair, lasts=lasts, until=SERVED, shape=shape)
 
-    def _absence_rounds(self, group: str) -> Rounds:
-        roles = self._watch.status().roles()
-        voters = self._watch.availability.voters(group, roles)
-        leader_last = sorted(voters, key=lambda name: roles.get(name) in PRIMARY_ROLES)
-        rounds = self._rounds(leader_last, tolerated_absences(self._model, group, len(voters)))
-        return rounds[:-1][:FOLLOWER_ROUNDS] + rounds[-1:]
+    def _restarts(self) -> list[Fault]:
+        together: defaultdict[str, list[Rounds]] = defaultdict(list)
+        for group in dict.fromkeys(self._groups.values()):
+            members = [name for name, its in self._groups.items() if its == group]
+            family, rounds = self._rounds(members, len(members), [name for name in RESTARTS if name in self._families])
+            together[family].append(rounds)
+        return [
+            self._fault(family, servers, 0, lasts=DOWNTIME_NS, delay=instant_delay(family))
+            for family, servers in _merged(together)
+        ]
 
-    def _restarts(self) -> Iterator[Fault]:
-        for family, groups in self._groups_by_family([name for name in RESTARTS if name in self._families]).items():
-            members = {group: [name for name, its in self._groups.items() if its == group] for group in groups}
-            rounds = [self._rounds(members[group], limit(family, self._model.tolerance(group))) for group in groups]
-            for servers in _together(rounds):
-                yield self._fault(family, servers, 0, lasts=DOWNTIME_NS, delay=instant_delay(family))
-
-    def _rounds(self, servers: Sequence[str], most: int) -> Rounds:
-        """Divide a group's running servers into rounds, so that at most `most` of all are unavailable at once."""
+    def _rounds(self, servers: Sequence[str], most: int, families: Sequence[str]) -> tuple[str, Rounds]:
+        """Choose the first fault type that can take the most of a group's servers, and divide them into its rounds."""
+        tolerance = self._model.tolerance(self._groups[servers[0]] if servers else "")
+        sizes = {
+            name: min(most, limit(name, tolerance)) if name in STOPS else most
+            for name in families
+            if tolerates(tolerance, name, self._model)
+        }
+        family = max(sizes, key=sizes.__getitem__, default="")
         unavailable = self._watch.status().unavailable
         running = [name for name in servers if name not in unavailable]
-        size = most - (len(servers) - len(running))
-        return [*batched(running, size, strict=False)] if size > 0 else []
+        size = sizes.get(family, 0) - (len(servers) - len(running))
+        return family, [*batched(running, size, strict=False)] if size > 0 else []
 
     def _fault(self, family: str, servers: Sequence[str], wait: int, **fields: Any) -> Fault:
         return Fault(unit=next(self._ids), family=family, at=replace(SERVED, wait=wait), on=",".join(servers), **fields)
 
-    def _groups_by_family(self, choices: Sequence[str]) -> dict[str, list[str]]:
-        """Assign each group the first of these fault types that it tolerates."""
-        groups: dict[str, list[str]] = {}
-        for group in dict.fromkeys(self._groups.values()):
-            tolerated = (name for name in choices if tolerates(self._model.tolerance(group), name, self._model))
-            if family := next(tolerated, ""):
-                groups.setdefault(family, []).append(group)
-        return groups
 
-
-def _together(rounds_by_group: Sequence[Rounds]) -> Rounds:
-    return [sum(parts, ()) for parts in zip_longest(*rounds_by_group, fillvalue=())]
+def _merged(together: Mapping[str, Sequence[Rounds]]) -> Iterator[tuple[str, tuple[str, ...]]]:
+    """For each fault type, join the first rounds of its groups, then the second ones, and so on."""
+    for family, rounds_by_group in together.items():
+        yield from ((family, sum(parts, ())) for parts in zip_longest(*rounds_by_group, fillvalue=()))
 
 
 def _selected_families(prepared: PreparedRun) -> Collection[str]:

@@ -318,6 +318,9 @@ class LastProbes:
     def update(self, update: Update) -> None:
         self._open_count += 1 if update.completion is None else -1
 
+    def deadline(self, thread: int, now: int) -> int:
+        return self._end
+
 
 def retry_pause(elapsed: int, left: int) -> int:
     """Return the pause before a retry, given the `elapsed` time and the time `left`.

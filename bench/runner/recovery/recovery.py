@@ -125,6 +125,7 @@ class Recovery:
         # `sockets` and `traced` mean simulated asyncio services and simulated external programs.
         self._backs_off = system.fault_model.sockets or system.fault_model.traced
 
+        self._absences: dict[tuple[str, ...], None] = {}
         self._requirements: list[_Requirement] = []
         self._final_reads: FinalReads | None = None
         self._final_writes = FinalWrites(lambda key: self._keyed.write_to(key), test.keys)
@@ -150,7 +151,9 @@ class Recovery:
     def last_probes(self, outage: Unit | None) -> LastProbes | None:
         """Return the probes that decide on a suspicion of `ProgressWatch`, if the workload has any."""
         probes = self._probes_without(outage) if outage else self._calls.probes or self._calls._last_probes
-        return LastProbes(probes[0], self._test.timeout) if probes else None
+        timeout = self._test.timeout if outage else self._attempt_timeout
+        # If no request has ever succeeded, the timeout may be too short. The ending is more patient.
+        return LastProbes(probes[0], timeout) if probes and self._succeeded_functions else None
 
     def phases(self, first_fault_id: int) -> Phases:
         """Yield each phase once the one before has ended."""
@@ -183,11 +186,10 @@ class Recovery:
             return _not_checked("the workload has no requests that test the recovery")
         if not is_over:
             return _not_checked("the run ended before liveness was checked")
-        absences = [self._availability.taken_by(unit) for unit in self._units.values() if unit.fault.until_served]
-        if gone := next((away for away in absences if away and self._strands_all(away)), None):
+        if gone := next((away for away in self._absences if away and self._strands_all(away)), None):
             reason = f"all clients depend on {listed(gone)}, which was unavailable; use more --clients"
             return _not_checked(f"not checked: {reason}")
-        names = [" ".join(away) for away in absences if away]
+        names = [" ".join(away) for away in self._absences if away]
         also = f"; the system also stayed available without {', then without '.join(names)}" if names else ""
         has_stranded = any(isinstance(probes, Probes) and probes.stranded for probes, _ in self._requirements)
         who = "every client of a remaining server" if has_stranded else "every client"
@@ -283,6 +285,10 @@ class Recovery:
         # absence is repeated in a healthy cluster. It is then an outage, which `ProgressWatch` limits.
         away = availability.taken_by(unit)
         probes = probes or self._probes_without(unit)
+        if not probes:  # Nothing is promised yet. A write that succeeds now must also succeed after the restart.
+            yield self._any_client(self._calls.probes, self._test.timeout, away)
+            yield self._away(Each(()), ends=fault)
+            return unit
         is_final = is_repeated or self._watch.outage is not None
         if is_final:
             attempt = self._any_client(probes, self.bound + 2 * availability.limit, away, required_by=unit)
@@ -292,6 +298,7 @@ class Recovery:
             attempt = self._any_client(probes, availability.limit, away)
         yield attempt
         yield self._away(Each(()), ends=fault)
+        self._absences[away] = None
         assert isinstance(attempt.generator, AnyClientProbes)
         if away and not is_final and attempt.generator.longest_wait >= availability.limit and self._goes_on:
             yield self._each_client(dict.fromkeys(self._threads, probes[:1]), unit)

@@ -45,7 +45,8 @@ class Availability:
         self._active: dict[int, tuple[Unit, int]] = {}
         """Each fault that has hit servers, with its start, by id."""
         self._ended: list[Unit] = []
-        self._written_without: defaultdict[Value, set[str]] = defaultdict(set)
+        self._written_without: defaultdict[Value, set[frozenset[str]]] = defaultdict(set)
+        """For each key, the servers that were stopped together during a write."""
 
     def fault_began(self, unit: Unit, now: int) -> None:
         if unit.fault.family in KILLS:  # Its end restarts even a server that an earlier fault has paused.
@@ -62,11 +63,9 @@ class Availability:
 
     def succeeded(self, op: Invocation) -> None:
         """An isolated server may still serve clients, so only stopped ones count as absent."""
-        if op.key is None or op.f in READS:
-            return
-        for unit, began_at in self._active.values():
-            if unit.fault.family in STATES and began_at < op.time:
-                self._written_without[op.key].update(unit.nodes)
+        if self._active and op.key is not None and op.f not in READS:
+            stops = (unit for unit, start in self._active.values() if unit.fault.family in STATES and start <= op.time)
+            self._written_without[op.key].add(frozenset(name for unit in stops for name in unit.nodes))
 
     def taken_by(self, unit: Unit) -> tuple[str, ...]:
         """Return the servers that the fault has stopped, or has cut off from all others and left nothing else cut."""
@@ -96,8 +95,8 @@ class Availability:
         is_one_replicated_group = bool(self._model.failover) and len(self._model.groups) == 1
         return self._is_requested or is_one_replicated_group or self.is_in_tolerance(servers)
 
-    def keys_written_without(self, away: Iterable[str]) -> list[Value]:
-        return [key for key, servers in self._written_without.items() if servers.issuperset(away)]
+    def keys_written_without(self, away: Collection[str]) -> list[Value]:
+        return [key for key, sets in self._written_without.items() if any(each.issuperset(away) for each in sets)]
 
     def is_stranded(self, thread: int, gone: Collection[str]) -> bool:
         """Whether the thread's client was assigned to a server that is `gone`. It may know no other."""
@@ -130,7 +129,7 @@ class Availability:
         remaining = self._remaining(away)
         for unit in reversed(self._ended):
             hit = [name for name in unit.nodes or unit.chosen if name in remaining]
-            if hit and not unit.fault.after_heal:
+            if hit and (unit.nodes or unit.fault.family in STATES) and not unit.fault.until_served:
                 return (f"the last earlier fault of the remaining servers ({unit.fault.family}) hit {listed(hit)}",)
         return ()
 

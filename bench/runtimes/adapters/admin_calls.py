@@ -1,8 +1,8 @@
 """Calls an adapter's administrative operations (systems/admin.py) in the background, for the fault `admin`.
 
 A call is *finished* once it has a response, and its `done` step has succeeded if it has one. A call that is still
-unfinished a whole liveness bound after the faults is a violation. A fault may have swallowed a response, so a call that
-timed out is first made again.
+unfinished a whole liveness bound after the faults is a violation. A fault may have swallowed a response, and a restart may
+have dropped the work, so such a call is first made again.
 
 An undo step starts when its call is finished and its fault has ended, and is retried until it succeeds. It runs again
 at the heal, because a power failure may have reverted it, or a request that timed out may have taken effect after it.
@@ -71,6 +71,8 @@ class _Call:
     polled_at: int = 0
     """The last outcome of its `done` step, and when that poll began."""
     is_finished: bool = False
+    was_interrupted: bool = False
+    """Whether its server restarted before its `done` step succeeded, which then proves nothing."""
 
     @property
     def has_timed_out(self) -> bool:
@@ -179,7 +181,9 @@ class AdminCalls:
         healed_at, bound = self._clock.now, self._bound
         if bound is None or self.unfinished:
             return
-        repeated = [call for call in self._unanswered_calls() if call.server.up]
+        latest = {call.operation: call for call in self._calls}
+        interrupted = [call for call in latest.values() if call.was_interrupted and not call.has_timed_out]
+        repeated = [call for call in (*self._unanswered_calls(), *interrupted) if call.server.up]
         for call in repeated:
             self._repeat(call, bound / SECOND)
         while any(self._is_awaited(call, healed_at + bound) for call in self._calls) and not self._errors:
@@ -249,7 +253,7 @@ class AdminCalls:
         return self._operations[call.operation].undo is not None and not call.is_refused
 
     def _repeat(self, call: _Call, timeout: float) -> None:
-        call.outcome, call.is_finished = None, False
+        call.outcome, call.is_finished, call.was_interrupted = None, False, False
         call.effect.detail += "; repeated after fault injection"
         self._clock.spawn(partial(self._perform, call, timeout))
 
@@ -267,13 +271,14 @@ class AdminCalls:
 
     def _poll_until_done(self, call: _Call) -> None:
         """Polls cost CPU time, so they become rarer."""
-        pause = POLL_INTERVAL_SECONDS
+        pause, start_count = POLL_INTERVAL_SECONDS, call.server.start_count
         while not (self._stops_retrying or self._errors):
             if call.server.up and not call.server.blocked:
                 began_at = self._clock.now
                 call.progress = self._attempt(call, "done", self._timeout)
                 call.is_finished, call.polled_at = call.progress.is_final, began_at
                 if call.is_finished:
+                    call.was_interrupted = call.server.start_count != start_count
                     return
             self._clock.sleep(pause)
             pause = min(2 * pause, RETRY_DELAY_SECONDS)
