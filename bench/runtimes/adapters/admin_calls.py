@@ -1,8 +1,8 @@
 """Calls an adapter's administrative operations (systems/admin.py) in the background, for the fault `admin`.
 
 A call is *finished* once it has a response, and its `done` step has succeeded if it has one. A call that is still
-unfinished a whole liveness bound after the faults is a violation. A fault may have swallowed a response, and a restart may
-have dropped the work, so such a call is first made again.
+unfinished a whole liveness bound after the faults is a violation. A fault may have swallowed a response, and a restart
+may have dropped the work, so such a call is first made again.
 
 An undo step starts when its call is finished and its fault has ended, and is retried until it succeeds. It runs again
 at the heal, because a power failure may have reverted it, or a request that timed out may have taken effect after it.
