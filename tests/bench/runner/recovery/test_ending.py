@@ -29,11 +29,12 @@ def has_restarted(result, server):
     return any(server in each.targets and each.started < result.record.healed_at for each in kills)
 
 
-def test_the_leader_is_needed_last_and_no_restart_comes_first():
+def test_each_server_is_needed_before_and_after_its_restart():
     result = run("silent_nodes:with_failover", seed=1, plan=ONLY_THE_ENDING)
     assert [(each.family, *each.targets) for each in closing_effects(result)] == [
         *(("pause", server) for server in ("s2", "s3", "s1")),
         *(("kill", server) for server in ("s1", "s2", "s3")),
+        *(("pause", server) for server in ("s2", "s3")),
     ]
     assert "stayed available without s2, then without s3, then without s1" in result.record.liveness.sentence
 
@@ -42,8 +43,8 @@ def test_the_leader_is_needed_last_and_no_restart_comes_first():
 @pytest.mark.parametrize("bug", ["stuck-replica", None])
 def test_a_replica_that_is_stuck_since_its_restart_fails_the_run(bug):
     results = [run("silent_nodes:with_failover", seed=seed, bug=bug, faults="kill,pause") for seed in range(15)]
-    restarted = [result for result in results if has_restarted(result, "s3")]
-    assert {result.exit_code for result in restarted} == {1 if bug else 0}
+    assert {result.exit_code for result in results} == {1 if bug else 0}
+    assert {has_restarted(result, "s3") for result in results} == {True, False}  # Otherwise the ending restarts it.
 
 
 @pytest.mark.slow

@@ -30,6 +30,7 @@ def longest_wait(result):
     return max(later - earlier for earlier, later in itertools.pairwise([*times, result.record.ended_at])) / SECOND
 
 
+@pytest.mark.long_except("late-5-pause-", "late-5-partition-isolate")
 @pytest.mark.parametrize(("family", "shape"), [("kill", ""), ("pause", ""), ("partition", "isolate")])
 @pytest.mark.parametrize("flaw", ["late-2", "late-5"])
 def test_an_outage_fails_if_it_lasts_three_times_the_failover(flaw, family, shape):
@@ -56,6 +57,7 @@ def test_an_outage_that_nothing_rules_out_is_no_violation(flaw, schedule, option
     assert not result.record.liveness.is_violated
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("system", ["system", "undeclared"])
 @pytest.mark.parametrize("flaw", ["none", "stuck"])
 def test_the_ending_of_a_walk_needs_a_replica_that_has_restarted(flaw, system):
@@ -84,6 +86,7 @@ def test_the_availability_check_works_for_a_store(flaw, grade):
     assert ("stayed available without" in result.record.liveness.sentence) == (flaw == "none")
 
 
+@pytest.mark.long
 def test_a_livelock_ends_a_walk_and_shows_its_messages(tmp_path):
     plan = walk("restart follower, rest, serve", *["serve"] * 5)
     result = run_store("livelock", clients=9, plan=plan, directory=tmp_path / "run")
@@ -95,6 +98,7 @@ def test_a_livelock_ends_a_walk_and_shows_its_messages(tmp_path):
     assert result.events < 2000 * result.record.ended_at / SECOND
 
 
+@pytest.mark.long
 def test_a_passing_run_with_an_unserved_majority_is_saved(tmp_path):
     cuts = [
         outage("partition", lasts="1800ms", shape="isolate"),

@@ -26,7 +26,7 @@ def test_a_written_schedule_keeps_its_times():
 def test_a_server_that_never_starts_is_waited_for_only_once():
     record = run("slow_service:dead", seed=1, faults="kill", time="2s").record
     assert record.liveness.is_violated
-    assert record.healed_at < 35 * SECOND
+    assert record.healed_at < 70 * SECOND  # A wait is given up after about two bounds.
 
 
 @pytest.mark.slow
