@@ -20,7 +20,7 @@ from splitbrain.histories.journal import Journal
 from splitbrain.histories.operation import Outcome, Value
 from splitbrain.histories.value import to_key, to_value
 from splitbrain.reports.formatting.text import encodable
-from splitbrain.support.units import SECOND, length_of
+from splitbrain.support.units import NEVER, SECOND, length_of
 from splitbrain.systems.system import System
 
 from ..checking.runs.live_check import LiveChecker
@@ -36,7 +36,6 @@ from ..runtimes.actions import (
     Discard,
     Invoke,
 )
-from .controllers.plan_clock import NEVER
 from .fault_phase import FaultPhase
 from .patient_clients import ExtendedTimeouts
 from .phase import Phase, PhaseName

@@ -21,6 +21,7 @@ from splitbrain.nemesis.injection.thread_suspender import ThreadSuspender, plann
 from splitbrain.nemesis.pacing import FaultPacer
 from splitbrain.nemesis.plan import Plan
 from splitbrain.nemesis.planning.outages import OUTAGE_LIMIT_FACTOR
+from splitbrain.support.units import NEVER
 from splitbrain.systems.random_streams import stream
 from splitbrain.systems.traits import has_verified_declaration
 
@@ -31,7 +32,7 @@ from ..definition.workload import Calls, Workload
 from ..runtimes.actions import Action, Arm, Inject, TrackCrashPoints, Undo, WatchMoments
 from .controllers.interface import FaultController
 from .controllers.outage import OutageController, OutageRequests
-from .controllers.plan_clock import NEVER, PlanClock
+from .controllers.plan_clock import PlanClock
 from .controllers.scenario import ScenarioController
 from .prepared_run import PreparedRun
 from .requests.backoff import Backoff

@@ -7,9 +7,7 @@ late incorrect response. So even without a liveness guarantee, some clients wait
 from collections import Counter
 
 from splitbrain.histories.event import Invocation
-from splitbrain.support.units import SECOND
-
-from .controllers.plan_clock import NEVER
+from splitbrain.support.units import NEVER, SECOND
 
 
 class ExtendedTimeouts:

@@ -28,7 +28,7 @@ from splitbrain.histories.event import Invocation
 from splitbrain.histories.journal import Journal
 from splitbrain.nemesis.family import type_of
 from splitbrain.reports.model.record import Finding, Liveness
-from splitbrain.support.units import SECOND
+from splitbrain.support.units import NEVER, SECOND
 from splitbrain.systems.stores.exchange import Exchange
 
 from ..checking.runs.finished_run import RunnerSummary
@@ -58,7 +58,6 @@ from ..runtimes.actions import (
 )
 from ..runtimes.runtime import ServerStatus
 from .client_pool import ClientPool
-from .controllers.plan_clock import NEVER
 from .controllers.stepped import SteppedController
 from .fault_phase import build_fault_phase
 from .incident_log import IncidentLog
@@ -168,8 +167,9 @@ class Runner:
 
     @property
     def has_crashed(self) -> bool:
-        """Whether there was a crash that no fault permits."""
-        return any(not crash.excuse for crash in self._incidents.crashes)
+        """Whether there was a crash that no fault permits. A report during the warm-up may show a wrong setup."""
+        is_warm = self.phase != PhaseName.WARM_UP
+        return any(not crash.excuse and (is_warm or crash.is_exit) for crash in self._incidents.crashes)
 
     @property
     def has_missed_recovery(self) -> bool:
@@ -357,7 +357,7 @@ class Runner:
             self._pool.abandon_all(self._now)
             self._interrupted_phase = self._phase
             self._phase = Phase(self.phase, probes, probes.deadline, awaits_responses=False)
-        elif self._faults.wait.has_given_up and watch.bound is not None and self.phase == PhaseName.FAULTS:
+        elif self._faults.wait.is_in_vain and watch.bound is not None and self.phase == PhaseName.FAULTS:
             self._stop_requests()
 
     def _stop_requests(self) -> None:

@@ -78,6 +78,8 @@ class Setup:
         """The server assigned to each thread's client."""
         adapter_groups = {} if self.system.database is None else self.system.database.groups
         serving = [name for name, group in self.groups.items() if not adapter_groups or adapter_groups[group].clients]
+        first_group = next(iter(self.groups.values()))  # It serves if no group is marked for clients.
+        serving = serving or [name for name, group in self.groups.items() if group == first_group]
         return list(islice(cycle(serving), self.test.clients))
 
     def with_changes(self, **fields: object) -> Setup:

@@ -10,6 +10,7 @@ from ..errors import UsageError
 
 MILLISECOND: Final = 1_000_000
 SECOND: Final = 1_000_000_000
+NEVER: Final = 1 << 200  # later than any deadline
 UNITS: Final = {
     "ns": 1,
     **dict.fromkeys(("us", "µs", "μs"), 1000),  # with the micro sign, and with the Greek letter

@@ -10,15 +10,11 @@ The clock pauses for three reasons:
   `wait_for_service`. The clock resumes once `succeeded` has reported enough service.
 """
 
-from typing import Final
-
 from splitbrain.nemesis.pacing import FaultPacer
+from splitbrain.support.units import NEVER
 
 from .outage import OutageController
 lazy from ..watch.service_wait import ServiceWait
-
-NEVER: Final = 1 << 200
-"""Later than any deadline (nanoseconds)."""
 
 
 class PlanClock:

@@ -23,6 +23,7 @@ from splitbrain.nemesis.fault import Fault, Unit
 from splitbrain.nemesis.plan import Plan, Traffic
 from splitbrain.nemesis.planning.scenarios import MAX_DENSE_NS
 from splitbrain.nemesis.sampling import log_uniform
+from splitbrain.support.units import NEVER
 from splitbrain.systems.random_streams import stream
 
 from ...definition.generators import DONE, Context, Step, Update
@@ -30,7 +31,6 @@ from ...runtimes.actions import Action, Inject, Undo
 from ..requests.scenario import WITNESSES, Rounds
 from .interface import Until
 from .outage_triggers import OutageTriggers
-from .plan_clock import NEVER
 
 REST_FRACTIONS: Final = (1 / 200, 1 / 3)
 """The bounds of the quiet time after an outage, as fractions of the time scale."""

@@ -11,7 +11,7 @@ from itertools import count
 from typing import Any, Final
 
 from splitbrain.nemesis.fault import Fault, Unit
-from splitbrain.support.units import SECOND
+from splitbrain.support.units import NEVER, SECOND
 
 from ...definition.generators import DONE, Context, Generator, Step, Update
 from ...definition.recorded_walk import WalkRecord
@@ -19,7 +19,6 @@ from ...definition.test import Test
 from ...runtimes.actions import Action, Inject
 from ..progress import Extent
 from .interface import Until
-from .plan_clock import NEVER
 
 UNTIL_UNDONE: Final[int] = 3600 * SECOND
 """The nominal duration of a fault that the controller ends explicitly."""

@@ -36,14 +36,13 @@ from splitbrain.nemesis.search_tuning import (
     TIME_SKIP_NS,
     instant_delay,
 )
-from splitbrain.support.units import SECOND
+from splitbrain.support.units import NEVER, SECOND
 from splitbrain.systems.random_streams import stream
 from splitbrain.systems.system import FaultModel
 
 from ...definition.test import Test
 from ...runtimes.actions import Action, Undo
 from ..controllers.interface import Until
-from ..controllers.plan_clock import NEVER
 from ..controllers.stepped import UNTIL_UNDONE, SteppedController, Steps
 from ..progress import Extent
 from ..requests.backoff import Backoff

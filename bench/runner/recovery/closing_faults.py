@@ -57,7 +57,7 @@ class ClosingFaults:
     def scheduled_count(self) -> int:
         return len(self._scheduled)
 
-    def faults(self, first_id: int) -> Iterator[Fault]:
+    def faults(self, first_id: int, *, may_restart: bool = True) -> Iterator[Fault]:
         """Yield each fault after the one before has ended. Generated ones are numbered from `first_id`."""
         self._ids = count(first_id)
         for fault in self._scheduled:
@@ -66,7 +66,7 @@ class ClosingFaults:
                 yield fault
         if self._families:
             yield from self._absences(with_leaders=True)
-            if restarts := self._restarts():
+            if may_restart and (restarts := self._restarts()):
                 yield from restarts
                 yield from self._absences(with_leaders=False)
 

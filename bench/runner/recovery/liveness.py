@@ -15,10 +15,9 @@ from dataclasses import replace
 
 from splitbrain.histories.operation import Value
 from splitbrain.reports.formatting.normalize import normalize_message
-from splitbrain.support.units import MILLISECOND, SECOND
+from splitbrain.support.units import MILLISECOND, NEVER, SECOND
 
 from ...definition.generators import DONE, Context, Request, Step, Update, Wait, soonest
-from ..controllers.plan_clock import NEVER
 from .keyed_probes import KeyedProbes
 from .probe_attempts import ProbeAttempts
 

@@ -29,7 +29,7 @@ from splitbrain.histories.operation import Value
 from splitbrain.nemesis.fault import Fault, Trigger, Unit
 from splitbrain.reports.model.record import Liveness
 from splitbrain.support.lists import listed
-from splitbrain.support.units import SECOND
+from splitbrain.support.units import NEVER, SECOND
 from splitbrain.systems.traits import (
     expects_patient_clients,
     has_verified_declaration,
@@ -43,7 +43,6 @@ from ...definition.catalogue import TESTS, is_users
 from ...definition.generators import After, Each, Request
 from ...definition.recorded_walk import is_reduced
 from ...definition.workload import Calls
-from ..controllers.plan_clock import NEVER
 from ..patient_clients import ExtendedTimeouts
 from ..phase import Phase, PhaseName
 from ..prepared_run import PreparedRun
@@ -230,7 +229,9 @@ class Recovery:
         # A read is enough to wait for restarted servers, and hides nothing.
         reconnect = _repeated(self._key_reads[:1]) or self._calls.probes[:1]
         last_fault = None
-        for fault in self._closing_faults.faults(first_fault_id) if self._calls.probes else ():
+        # Final reads that need time to `settle` compare the replicas, which a restart could bring up to date.
+        faults = self._closing_faults.faults(first_fault_id, may_restart=not self._calls.settle)
+        for fault in faults if self._calls.probes else ():
             if not self._goes_on:
                 break
             if last_fault is None:

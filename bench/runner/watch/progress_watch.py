@@ -17,10 +17,10 @@ from splitbrain.nemesis.family import BLOCKING, PERMANENT, UNDISTURBING, type_of
 from splitbrain.nemesis.fault import Unit
 from splitbrain.reports.formatting.text import duration
 from splitbrain.reports.model.record import Liveness
+from splitbrain.support.units import NEVER
 
 from ...runtimes.runtime import ServerStatus
 from ...setup.setup import Setup
-from ..controllers.plan_clock import NEVER
 from .availability import Availability
 
 

@@ -19,13 +19,12 @@ from typing import Final
 from splitbrain.histories.event import Completion, Invocation
 from splitbrain.nemesis.family import BLOCKING, KILLS, OPERATIONS, PERMANENT
 from splitbrain.nemesis.fault import Fault, Unit
-from splitbrain.support.units import MILLISECOND, SECOND
+from splitbrain.support.units import MILLISECOND, NEVER, SECOND
 from splitbrain.systems.system import DEFAULT_LIVENESS_NS
 from splitbrain.systems.traits import has_compound_operations, may_drop_requests
 
 from ...definition.generators import Context, Generator, Request, Step, Update, Wait
 from ...setup.setup import Setup
-from ..controllers.plan_clock import NEVER
 from .progress_watch import ProgressWatch, is_served
 
 LATENCY_FACTOR: Final = 4
@@ -35,7 +34,7 @@ PATIENCE_SHARE: Final = 1 / 6
 MIN_PATIENCE_NS: Final = 500 * MILLISECOND
 """Clients are unserved "for long" after this share of the fault phase, two failovers, or this minimum."""
 MAX_TURNS: Final = 10
-"""A wait is given up after two bounds, and the time for this many requests of each client."""
+"""A wait is given up after two bounds without faults, and the time for this many requests of each client."""
 MIN_PAUSE_NS: Final = 50 * MILLISECOND
 MAX_PAUSE_NS: Final = SECOND
 """The range of the pause between two requests of a wait, and between two looks at the servers."""
@@ -52,7 +51,7 @@ class ServiceWait:
         total: The duration of all waits so far.
         extension: The part of it by which the fault phase is longer. Only a start extends a time that the user has set.
         slow_starts: For each start that had to be waited for, its time and that of the next success.
-        has_given_up: Whether a wait was in vain. The run then never waits again.
+        is_in_vain: Whether a wait that held faults back was given up. After any such wait, the run never waits again.
     """
 
     def __init__(self, setup: Setup, watch: ProgressWatch, length: int | None) -> None:
@@ -60,7 +59,7 @@ class ServiceWait:
         self.since: int | None = None
         self.total = self.extension = 0
         self.slow_starts: list[tuple[int, int]] = []
-        self.has_given_up = False
+        self.is_in_vain = False
         self.holds_faults = not (setup.test.schedule or setup.test.requests)  # The user's schedule keeps its times.
         self._watch = watch
         self._is_open_ended = setup.test.open_ended
@@ -70,7 +69,7 @@ class ServiceWait:
         self._patience = max(MIN_PATIENCE_NS, int((length or 0) * PATIENCE_SHARE), 2 * (model.failover or 0))
         turn = setup.test.clients * setup.workload.pace(setup.test)  # the mean time between one client's requests
         self._limit = 2 * (model.liveness or DEFAULT_LIVENESS_NS) + MAX_TURNS * turn
-        self._now = 0
+        self._now = self._calm_since = 0
         self._is_watching = False
         self._administering_from = NEVER
         self._blocking: dict[int, Unit] = {}
@@ -126,9 +125,11 @@ class ServiceWait:
         if not (self._awaits_success or self._awaited_threads or self._is_administering()) or self._blocking:
             self.since = None
         elif self.since is None:
-            self.since = self._now
-        elif self._now >= self.since + self._limit:
-            self.has_given_up = True
+            self.since = self._calm_since = self._now
+        elif self._watch.has_active_faults:
+            self._calm_since = self._now
+        elif self._now >= self._calm_since + self._limit:
+            self.is_in_vain = self.holds_faults
             self.end()
 
     def fault_began(self, unit: Unit) -> None:
