@@ -24,7 +24,8 @@ from splitbrain.bench.search.coverage_table import CoverageTable
 from splitbrain.bench.search.scheduler import Scheduler, kinds_of
 from splitbrain.bench.search.untested import never_tested
 from splitbrain.bench.setup.setup import setup_of
-from splitbrain.bench.shrinking.recordings import pinned, recordings
+from splitbrain.bench.shrinking.pinned_test import pinned_tests
+from splitbrain.bench.shrinking.recordings import recordings
 from splitbrain.bench.shrinking.shrinker import shrink
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.search_cost import SearchCost
@@ -172,7 +173,8 @@ def test_a_failure_counts_although_its_recording_passes(monkeypatch):
 def test_a_pinned_walk_that_is_refused_is_an_error(monkeypatch):
     _, result = search_run(BROKEN)
     monkeypatch.setattr("splitbrain.bench.shrinking.step_passes._steps", lambda _: ())  # Pin it at once.
-    monkeypatch.setattr("splitbrain.bench.shrinking.step_passes.pinned", lambda test, _: replace(test, workload="?"))
+    refused = [replace(result.test, workload="?")]
+    monkeypatch.setattr("splitbrain.bench.shrinking.step_passes.pinned_tests", lambda *_: refused)
     with pytest.raises(UsageError):
         shrink(result)
 
@@ -291,7 +293,10 @@ def test_an_unconfirmed_walk_and_its_recording_stay_unconfirmed(cli):
     assert "clock_jumps=True" in cli("replay", row.directory, expect=2).output
     assert "clock_jumps=True" in cli("shrink", row.directory, expect=254).output
     recording = recordings(result)[-1]
-    assert {run(each).record.reason_code for each in (recording, pinned(recording, result))} == {"clock-jump"}
+    again = run(recording)
+    pinned = [run(test).record for test in pinned_tests(again, setup_of(recording).workload)]
+    assert {record.reason_code for record in (again.record, *pinned) if record.grade != "valid"} == {"clock-jump"}
+    assert any(record.grade != "valid" for record in pinned)
 
 
 @needs_tracer
