@@ -75,8 +75,10 @@ def plan_of(setup: Setup) -> Plan:
     if test.plan is not None:
         return test.plan
     if planner is None:
-        return generate_plan(_planner_parameters(setup))
-    return plan_with(test.schedule or planner.plan(setup.system, test), _planner_parameters(setup))
+        plan = generate_plan(_planner_parameters(setup))
+    else:
+        plan = plan_with(test.schedule or planner.plan(setup.system, test), _planner_parameters(setup))
+    return msgspec.structs.replace(plan, is_generated=not test.schedule)
 
 
 def stored_plan(test: Test, directory: Path) -> Plan | None:

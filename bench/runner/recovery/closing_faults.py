@@ -142,7 +142,8 @@ def _merged(together: Mapping[str, Sequence[Rounds]]) -> Iterator[tuple[str, tup
 def _selected_families(prepared: PreparedRun) -> Collection[str]:
     """A running cluster gets only the faults that its planner has announced."""
     test, plan = prepared.test, prepared.plan
-    if test.schedule or is_schedule_file(test.faults) or prepared.kind.fault_planner is not None:
+    is_generated = (prepared.has_generated_faults or repeats_walk(test)) and not is_schedule_file(test.faults)
+    if not is_generated or prepared.kind.fault_planner is not None:
         return ()
     families = set(parse(test.faults, prepared.fault_model))
     if is_swarm(test.faults) and (plan.has_walk or repeats_walk(test)) and prepared.system.database is not None:

@@ -24,7 +24,7 @@ from splitbrain.systems.system import DEFAULT_LIVENESS_NS
 from splitbrain.systems.traits import has_compound_operations, may_drop_requests
 
 from ...definition.generators import Context, Generator, Request, Step, Update, Wait
-from ...setup.setup import Setup
+from ..prepared_run import PreparedRun
 from .progress_watch import ProgressWatch, is_served
 
 LATENCY_FACTOR: Final = 4
@@ -54,13 +54,13 @@ class ServiceWait:
         is_in_vain: Whether a wait that held faults back was given up. After any such wait, the run never waits again.
     """
 
-    def __init__(self, setup: Setup, watch: ProgressWatch, length: int | None) -> None:
+    def __init__(self, setup: PreparedRun, watch: ProgressWatch, length: int | None) -> None:
         model = setup.fault_model
         self.since: int | None = None
         self.total = self.extension = 0
         self.slow_starts: list[tuple[int, int]] = []
         self.is_in_vain = False
-        self.holds_faults = not (setup.test.schedule or setup.test.requests)  # The user's schedule keeps its times.
+        self.holds_faults = setup.has_generated_faults and not setup.test.requests
         self._watch = watch
         self._is_open_ended = setup.test.open_ended
         self._waits_for_clients = length is not None
@@ -134,7 +134,7 @@ class ServiceWait:
 
     def fault_began(self, unit: Unit) -> None:
         family = unit.fault.family
-        if family in OPERATIONS and self._watch.bound is not None:
+        if family in OPERATIONS and self.holds_faults and self._watch.bound is not None:
             grace = 0 if self._waits_for_clients else self._patience  # A search aims faults at an operation's steps.
             self._administering_from = min(self._administering_from, self._now + grace)
         if family in BLOCKING and family not in PERMANENT and (unit.nodes or unit.grudge):
@@ -172,8 +172,8 @@ class ServiceWait:
 
     @property
     def _may_wait_for_clients(self) -> bool:
-        """Without a bound, only a start is waited for."""
-        has_reason = self._watch.bound is not None or self._started_at is not None
+        """Without a bound, or with the user's schedule, only a start is waited for."""
+        has_reason = (self.holds_faults and self._watch.bound is not None) or self._started_at is not None
         return self._is_watching and self._waits_for_clients and has_reason and not self._blocking
 
     def _choose_what_to_await(self, due: Fault | None) -> None:

@@ -148,7 +148,7 @@ def test_the_length_of_an_outage_does_not_decide_what_clients_do():
     def operations_during(lasts, traffic):
         outage = Fault(unit=0, family="partition", shape="isolate", on="follower", at=1, lasts=lasts, outage=True)
         plan = Plan((outage,), Outline(20 * SECOND, outages=1, scenarios=1), ((0, traffic),))
-        result = run("slow_raft:system", plan=plan, faults="none")
+        result = run("slow_raft:system", plan=plan)
         (effect,) = result.record.effects
         return sum(effect.started < each.invoked < effect.stopped for each in result.history.operations)
 

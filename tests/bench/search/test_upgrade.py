@@ -67,7 +67,7 @@ def test_a_correct_migration_survives_repeated_interruptions(upgraded):
 
 def test_a_run_that_ends_before_its_upgrade_is_inconclusive(upgraded):
     result = run(PLANNERS["aimed"](replace(upgraded("lossy"), time=SECOND // 10)))
-    assert not result.record.effects
+    assert all(effect.started > result.record.healed_at for effect in result.record.effects)
     assert result.record.reason_code == "no-fault-effect"
 
 

@@ -116,8 +116,8 @@ def deaf_view_service(monkeypatch):
 def test_a_store_that_never_fails_over_fails_only_if_it_promised_to(tmp_path):
     result = sb.run(sb.Test(system="primary_backup", seed=1, operations=20), tmp_path)
     assert result.found_by == ("liveness",)
-    (away,) = (each for each in result.record.effects if (each.started or 0) > result.record.healed_at)
-    assert result.record.absences(result.record.effects) == [away]
+    *_, away = closing = [each for each in result.record.effects if (each.started or 0) > result.record.healed_at]
+    assert result.record.absences(result.record.effects) == closing
     assert result.record.liveness.reason.endswith(f" after {away.family}")
     violation = violation_of(result)
     assert violation.sentence.startswith("the system did not stay available during an outage that it must tolerate")

@@ -210,7 +210,7 @@ def test_bytecode_does_not_move_the_objects_of_a_python_server(tmp_path):
 @pytest.mark.slow
 def test_without_roles_a_write_on_the_other_side_ends_the_first_partition():
     plan = Plan((), Outline(30 * SECOND), aim=Aim(("depose",), None, None, 0))
-    [cut] = run(Test(system="lagging_store:everyone_writes", seed=1, clients=3, plan=plan)).record.effects
+    cut, *_ = run(Test(system="lagging_store:everyone_writes", seed=1, clients=3, plan=plan)).record.effects
     assert cut.stopped - cut.started < 5 * SECOND
 
 
