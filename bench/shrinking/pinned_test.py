@@ -68,24 +68,27 @@ def pinned_tests(result: RunResult, workload: Workload) -> Iterator[Test]:
     ]
     faults = tuple(_self_contained(timeline, effects, started_at))
 
+    # A recording's faults end on time, even if its operations complete later.
+    faults_end = min(healed_at, started_at + test.time - MILLISECOND) if repeats_walk(test) else healed_at
+
     # 1. Only the fault phase.
-    yield from _pinned(result, under_faults, faults, healed_at)
+    yield from _pinned(result, under_faults, faults, faults_end)
 
     # 2. After a liveness failure, also the probes that show it.
     if final_writes and record.liveness.since is not None:  # Only the last key was missed.
-        yield from _pinned(result, [*under_faults, _request(test, final_writes[-1])], faults, healed_at)
+        yield from _pinned(result, [*under_faults, _request(test, final_writes[-1])], faults, faults_end)
     elif absences and record.liveness.since is not None:
         # One probe for the recovery and for each absence. `since` is the time of the first unserved request.
         starts = [healed_at, *(effects[fault.unit].started or 0 for fault in absences[:-1]), record.liveness.since]
         first_probes = [next(_request(test, op) for op in after_heal if op.invoked >= start) for start in starts]
-        yield from _pinned(result, under_faults + first_probes, (*faults, *absences), healed_at)
+        yield from _pinned(result, under_faults + first_probes, (*faults, *absences), faults_end)
     elif record.liveness.is_violated:
         last_attempts = {(op.node, op.f): op for op in probes}
         missed = [_request(test, op) for op in last_attempts.values() if op.outcome != "ok"]
-        yield from _pinned(result, under_faults + missed, faults, healed_at)
+        yield from _pinned(result, under_faults + missed, faults, faults_end)
 
     # 3. The fault phase and the final requests.
-    yield from _pinned(result, under_faults + final_requests, faults, healed_at)
+    yield from _pinned(result, under_faults + final_requests, faults, faults_end)
 
     # 4. Everything. The recovery becomes part of the fault phase, and each fault ends at its recorded time.
     timed_absences = [

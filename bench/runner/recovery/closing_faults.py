@@ -64,7 +64,7 @@ class ClosingFaults:
             assert isinstance(fault.at, Trigger)
             if fault.at.follows in (None, *self._units):
                 yield fault
-        if self._families:
+        if self._families and not self._watch.status().is_administering:  # A restart could cure a stuck operation.
             yield from self._absences(with_leaders=True)
             if may_restart and (restarts := self._restarts()):
                 yield from restarts

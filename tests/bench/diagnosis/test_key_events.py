@@ -192,7 +192,7 @@ def test_without_time_the_trace_has_the_operations_and_says_what_it_lacks(tmp_pa
         ("locked account", {"type": "Vote", "sender": "r1"}),
         ("unsent broadcast", {"kind": "drop", "sender": "s4", "node": "s2"}),
         ("cristian/any-answer", {"type": "Time", "changed": "sample", "sent": 752872183}),
-        ("old token", {"type": "Read", "sender": "c0"}),
+        ("old token", {"type": "Read", "sender": "c1"}),
         ("count from zero", {"kind": "start", "node": "s3", "changed": "count"}),
         ("stale read", {"kind": "deliver", "node": "s1", "changed": "store.data.y"}),
     ],

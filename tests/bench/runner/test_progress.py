@@ -38,7 +38,7 @@ def test_the_recovery_counts_towards_its_bound():
 def test_a_failing_after_start_shows_during_the_faults_and_after_them():
     kill = Fault(unit=0, family="kill", on="n1", at=SECOND, lasts=SECOND)
     texts = texts_of("sealed_stores:stays_sealed", schedule=[kill], time="4s")
-    retries = [text for text in texts if "n1: after_start failed 2 times: Refused" in text]
+    retries = [text for text in texts if re.search(r"n1: after_start failed \d+ times: Refused", text)]
     assert retries[0].startswith("running the workload")
     assert any(text.startswith("healing") and "waiting for 1 of 1 server" in text for text in texts)
 

@@ -75,7 +75,7 @@ def search(runs, workers=None, seeds=40, job=CLUSTER, campaign=None, done=()):
         jobs.is_ready,
     )
     jobs.save()
-    return sorted(workers.begun, key=lambda job: job.number)
+    return sorted((replace(job, runs_dir="") for job in workers.begun), key=lambda job: job.number)
 
 
 def of_kind(jobs, kind):

@@ -57,8 +57,8 @@ def test_a_selector_that_matches_no_server_is_a_caveat(on, at, is_random):
 def test_a_named_fault_type_gets_a_warning_exactly_if_it_never_fired():
     seen = set()
     for seed in range(20):
-        record = run("exactly_once", faults="kill,pause", operations=2, seed=seed).record
-        has_all = {each.family for each in record.effects if each.started is not None} >= {"kill", "pause"}
+        record = run("exactly_once", faults="partition,pause", operations=2, seed=seed).record
+        has_all = {each.family for each in record.effects if each.started is not None} >= {"partition", "pause"}
         assert any("never fired" in text for text in record.warnings) != has_all
         seen.add(has_all)
     assert seen == {True, False}

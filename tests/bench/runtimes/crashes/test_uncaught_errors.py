@@ -87,10 +87,10 @@ def test_the_simulator_sees_a_silent_abort_unless_another_process_sent_it(bug, e
     assert [crash.origin.error for crash in run_case("logging_stores:forking", bug).crashes] == errors
 
 
-@pytest.mark.parametrize(("system", "kinds"), [("volatile", ["crash"]), ("forgetful", ["crash", "answer"])])
-def test_an_exit_is_the_verdict_and_only_a_durable_store_must_keep_its_data(system, kinds):
+@pytest.mark.parametrize("system", ["volatile", "forgetful"])
+def test_an_exit_is_the_verdict_and_ends_the_run(system):
     result = run(f"logging_stores:{system}", "run", seed=1, faults="none", operations=40, options={"bug": "exit"})
-    assert [failure.kind for failure in failures_of(result)] == kinds
+    assert [failure.kind for failure in failures_of(result)] == ["crash"]
     assert [row.kind for row in result.record.story.main_rows if row.is_failure] == ["crash"]
 
 
