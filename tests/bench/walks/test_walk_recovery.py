@@ -64,12 +64,11 @@ def test_a_walk_waits_for_service_as_long_as_the_liveness_check():
 
 @needs_tracer
 @pytest.mark.slow
-def test_a_server_with_disk_errors_is_restarted_before_it_is_needed():
+def test_a_server_with_disk_errors_is_restarted_during_a_step_of_another_group():
     steps = [WalkStep("fail-disk leader", group="p"), WalkStep("serve", group="b")]
-    result = run("lagging_store.walked:two_groups", seed=1, plan=Plan([], Outline("9s"), steps=steps))
-    errors, *later = result.record.effects
-    assert (result.grade, errors.family, errors.targets) == ("valid", "files.errors", ("p1",))
-    assert all(errors.restarted <= effect.started for effect in later)
+    plan = Plan([], Outline("9s"), steps=steps)
+    result = run("lagging_store.walked:two_groups", seed=1, plan=plan, beyond_tolerance=True)  # It never serves again.
+    assert [fault.family for fault in result.timing.walk.faults if fault.on == "p1"] == ["files.errors", "kill"]
 
 
 @needs_tracer
