@@ -221,10 +221,9 @@ class Recovery:
     # The phases
 
     def _usual_phases(self, first_fault_id: int) -> Phases:
-        if self._reads_first:
+        if self._reads_first:  # One client shows that writes work, and leaves most values as they are.
             yield self._each_client(self._round_robin(self._key_reads))
-        else:
-            yield from self._serve()
+        yield from self._serve(self.remaining_clients[:1] if self._reads_first else self._threads)
 
         # A read is enough to wait for restarted servers, and hides nothing.
         reconnect = _repeated(self._key_reads[:1]) or self._calls.probes[:1]
@@ -237,11 +236,10 @@ class Recovery:
             if last_fault is None:
                 yield Phase(PhaseName.COMPARE, Each(()), self._deadline)
             last_fault = yield from self._closing_fault(fault, () if fault.until_served else reconnect)
-        if self._reads_first and not self._is_stuck:
-            yield from self._serve()
-        elif last_fault is not None and self._goes_on:
+        if self._goes_on and (last_fault or self._reads_first):
             # The final requests have few tries, so each client first finds the servers that have come back.
-            yield self._each_client(dict.fromkeys(self._threads, reconnect), last_fault)
+            probes = self._calls.probes if self._reads_first else reconnect
+            yield self._each_client(dict.fromkeys(self._threads, probes), last_fault)
         if not self._is_stuck:
             yield from self._final_phases()
 
@@ -258,17 +256,17 @@ class Recovery:
             if self._goes_on:
                 yield from self._closing_fault(fault, _repeated([request]))
 
-    def _serve(self) -> Phases:
-        """Each client passes the workload's probes, at each of its servers."""
+    def _serve(self, threads: Sequence[int]) -> Phases:
+        """Each of these clients passes the workload's probes, at each of its servers."""
         test, system, calls = self._test, self._prepared.system, self._calls
         if compares_replicas(system):
             used_keys = self._used_keys.union(read.key for read in self._key_reads)
             self.use(with_spare_key(calls, used_keys, self._keyed.replaces_value))
-        yield self._each_client(self._at_each_server(self._calls.probes))
+        yield self._each_client(self._at_each_server(self._calls.probes, threads))
         if self._calls is not calls and is_users(test.workload) and self._requirements[-1].probes.missed:
             self._requirements.pop()  # The system may accept only the workload's own keys.
             self.use(calls)
-            yield self._each_client(self._at_each_server(calls.probes))
+            yield self._each_client(self._at_each_server(calls.probes, threads))
 
     def _closing_fault(self, fault: Fault, probes: Sequence[Probe], *, is_repeated: bool = False) -> FaultPhases:
         """Run the fault and its probes. Without `probes`, the servers that it takes away decide on them."""
@@ -330,7 +328,7 @@ class Recovery:
             self._requirements.append(_Requirement(probes))
             yield Phase(PhaseName.WRITES, probes, probes.deadline, renews_sessions=lambda: probes.uses_all_clients)
         if calls._last_probes and self._goes_on:
-            yield self._each_client(self._at_each_server(calls._last_probes), name=PhaseName.LAST_PROBES)
+            yield self._each_client(self._at_each_server(calls._last_probes, self._threads), name=PhaseName.LAST_PROBES)
 
     # Their parts
 
@@ -389,10 +387,10 @@ class Recovery:
         writes = map(self._final_writes.write_factory, self._availability.keys_written_without(away))
         return [*filter(None, writes)][: self._test.keys]
 
-    def _at_each_server(self, probes: Sequence[Probe]) -> Mapping[int, Sequence[Probe]]:
+    def _at_each_server(self, probes: Sequence[Probe], threads: Sequence[int]) -> Mapping[int, Sequence[Probe]]:
         test = self._test
         rounds = servers_per_client(self._prepared.system, test.servers, test.clients) if self._promises else 1
-        return dict.fromkeys(self._threads, [*probes] * rounds)
+        return {thread: [*probes] * rounds if thread in threads else [] for thread in self._threads}
 
     def _round_robin(self, requests: Sequence[Request]) -> Mapping[int, Sequence[Probe]]:
         """Group requests by thread, assigning them in turn if they name none."""
