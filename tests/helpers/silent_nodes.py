@@ -30,6 +30,10 @@ class Single(durable_nodes.Server):
         assert not (self.bug == "crash" and is_due), "out of buffers"
         if self.bug == "deadlock" and is_first_start and is_due:
             ctx.log("deadlocked")
+        elif (
+            self.bug == "no-writes" and is_first_start and ask.f == "write" and self.executed >= REQUESTS_UNTIL_DEADLOCK
+        ):
+            ctx.log("cannot extend the log")
         elif self.bug == "no-restart" and not is_first_start:
             ctx.log("cannot read the log")
         elif not 0 < ctx.now - SILENCE_BEGINS < SILENCES.get(self.bug, 0):
@@ -156,7 +160,7 @@ single = System(
     deploy=deploy_single,
     servers=1,
     workloads=("read_write", "queue"),
-    bugs={name: Bug(name, name) for name in (*SILENCES, "deadlock", "no-restart", "crash")},
+    bugs={name: Bug(name, name) for name in (*SILENCES, "deadlock", "no-restart", "no-writes", "crash")},
     fault_model=model(kill=1, pause=1),
 )
 replicated = System(

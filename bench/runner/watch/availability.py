@@ -39,6 +39,7 @@ class Availability:
         """A cluster is *healthy* at its start, and again after this time without faults."""
         is_scheduled = not setup.test.requests and any(fault.until_served for fault in setup.test.schedule)
         self._is_requested = is_scheduled or "away" in map(str.strip, setup.test.faults.split(","))
+        self._has_schedule = bool(setup.test.schedule)
         self._groups = setup.groups
         self._has_contact = setup.system.processes is not None or setup.system.database is not None
         self._contacts = setup.contacts
@@ -125,9 +126,9 @@ class Availability:
         )
 
     def suspects(self, away: Sequence[str]) -> tuple[str, ...]:
-        """Name the remaining server that a fault has hit last. In a shrunk run, that one has not caught up."""
+        """Name the remaining server that a fault has hit last. Among random faults, that would mean nothing."""
         remaining = self._remaining(away)
-        for unit in reversed(self._ended):
+        for unit in reversed(self._ended if self._has_schedule else ()):
             hit = [name for name in unit.nodes or unit.chosen if name in remaining]
             if hit and (unit.nodes or unit.fault.family in STATES) and not unit.fault.until_served:
                 return (f"the last earlier fault of the remaining servers ({unit.fault.family}) hit {listed(hit)}",)

@@ -9,6 +9,7 @@ neither operations nor faults. Faults that are active meanwhile end as planned.
     the same under other faults, and a blocking one is due      the same
     clients are unserved for long                               the same
     a client has no response, and a kill is due                 that client has one
+    the last write has failed, and a kill is due                a write succeeds
     an administrative operation is unfinished in a calm         it has finished
 
 A fault that blocks servers or links explains their silence, so no wait begins while one is active.
@@ -20,6 +21,7 @@ from splitbrain.histories.event import Completion, Invocation
 from splitbrain.nemesis.family import BLOCKING, KILLS, OPERATIONS, PERMANENT
 from splitbrain.nemesis.fault import Fault, Unit
 from splitbrain.support.units import MILLISECOND, NEVER, SECOND
+from splitbrain.systems.database import READS
 from splitbrain.systems.system import DEFAULT_LIVENESS_NS
 from splitbrain.systems.traits import has_compound_operations, may_drop_requests
 
@@ -81,7 +83,7 @@ class ServiceWait:
         self._overdue_at: dict[int, int] = {}
         """The same for each thread's first request without a timely response."""
         self._awaited_threads: set[int] = set()
-        self._awaits_success = False
+        self._awaits_success = self._awaits_write = self._has_failed_write = False
 
     @property
     def is_for_start(self) -> bool:
@@ -122,7 +124,8 @@ class ServiceWait:
         """Begin or end a wait. `due` is the generated fault that would begin now."""
         if self.since is None:
             self._choose_what_to_await(due)
-        if not (self._awaits_success or self._awaited_threads or self._is_administering()) or self._blocking:
+        awaits_clients = self._awaits_success or self._awaits_write or self._awaited_threads
+        if not (awaits_clients or self._is_administering()) or self._blocking:
             self.since = None
         elif self.since is None:
             self.since = self._calm_since = self._now
@@ -158,6 +161,9 @@ class ServiceWait:
 
     def completed(self, thread: int, op: Invocation, completion: Completion) -> None:
         now = completion.time
+        if op.f not in READS:
+            self._has_failed_write = not is_served(completion)
+            self._awaits_write &= self._has_failed_write
         if is_served(completion) or (completion.outcome == "fail" and now < op.time + MIN_DELAY_NS):
             self._overdue_at.pop(thread, None)
             self._awaited_threads.discard(thread)
@@ -177,7 +183,7 @@ class ServiceWait:
         return self._is_watching and self._waits_for_clients and has_reason and not self._blocking
 
     def _choose_what_to_await(self, due: Fault | None) -> None:
-        self._awaits_success, self._awaited_threads = False, set()
+        self._awaits_success, self._awaits_write, self._awaited_threads = False, False, set()
         if not self._may_wait_for_clients or (due is None and self._now < self._unserved_from + self._patience):
             return
         watch = self._watch
@@ -188,6 +194,7 @@ class ServiceWait:
         is_urgent = due is not None and (due.family in BLOCKING or not watch.has_active_faults)
         self._awaits_success = self._now >= self._unserved_from + (0 if is_urgent else self._patience)
         if is_kill and self._expects_responses and watch.bound is not None and not status.is_settling:
+            self._awaits_write = self._has_failed_write and not watch.has_active_faults
             overdue = (thread for thread, time in self._overdue_at.items() if time <= self._now)
             self._awaited_threads = {
                 each for each in overdue if not watch.availability.is_stranded(each, watch.crashed)

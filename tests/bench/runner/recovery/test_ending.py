@@ -7,7 +7,7 @@ from traced import needs_tracer
 
 from splitbrain import Fault, Outline, Plan, run
 
-ONLY_THE_ENDING = Plan([], Outline("500ms"))
+ONLY_THE_ENDING = Plan([], Outline("500ms"), is_generated=True)
 SELECTIONS = {
     "none": set(),
     "messages": set(),
@@ -73,6 +73,15 @@ def test_a_server_must_serve_after_its_restart(bug, exit_code):
     result = run("silent_nodes:single", seed=1, bug=bug, faults="kill", plan=ONLY_THE_ENDING)
     assert result.found_by == ("liveness",) * exit_code
     assert ("after a further kill of s1" in result.record.sentence) == bool(bug)
+
+
+@pytest.mark.parametrize("reads_first", [False, True])
+def test_writes_are_tested_before_the_restart_can_repair_them(reads_first):
+    outage = Fault(family="pause", at="50ms", lasts="50ms", outage=True, unit=0)
+    plan = Plan([outage], Outline("2s", reads_first=reads_first), is_generated=True)
+    result = run("silent_nodes:single", seed=1, bug="no-writes", plan=plan)
+    assert "no write succeeded" in result.record.liveness.sentence
+    assert [effect.family for effect in result.record.effects] == ["pause"]
 
 
 @pytest.mark.slow

@@ -5,7 +5,7 @@ from silent_nodes import REQUESTS_UNTIL_DEADLOCK
 from threaded_store.build import compiled  # noqa: F401
 from traced import needs_tracer
 
-from splitbrain import SECOND, Fault, run
+from splitbrain import SECOND, Fault, Outline, Plan, run
 
 UNNOTICEABLE = SECOND // 3
 """A request that has waited for less may only be slow."""
@@ -35,6 +35,13 @@ def test_no_kill_cures_a_deadlock():
     assert {result.found_by for result in deadlocked} == {("liveness",)}
     # Their schedules had kills, which were held back.
     assert sum(any(fault.family == "kill" for fault in result.plan.faults) for result in deadlocked) >= 3
+
+
+def test_no_kill_cures_a_server_that_only_serves_reads():
+    plan = Plan([Fault(unit=0, family="kill", at="3s", lasts="100ms")], Outline("6s"), is_generated=True)
+    result = run("silent_nodes:single", seed=1, bug="no-writes", plan=plan, time="6s", rate=40)
+    assert "no write succeeded" in result.record.liveness.sentence
+    assert not result.record.faults_begun
 
 
 @pytest.mark.slow

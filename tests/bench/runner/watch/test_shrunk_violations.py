@@ -10,7 +10,7 @@ from splitbrain.reports.model.failure import has_same_failure
 
 NOISE = Fault(family="messages.delay", at="100ms", lasts="200ms", rate=0.5, delay="5ms")
 OUTAGE = Fault(family="pause", on="s1", at="20s", lasts="8s")
-ONLY_THE_ENDING = Plan([], Outline("1s"))
+ONLY_THE_ENDING = Plan([], Outline("1s"), is_generated=True)
 VIOLATIONS = {  # system, bug, settings, reason, and the most faults and successful operations that remain
     "calm": ("single", "long-silence", {"time": "12s", "rate": 5}, "calm", 0, 1),
     "scheduled outage": (
