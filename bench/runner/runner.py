@@ -357,7 +357,7 @@ class Runner:
             self._pool.abandon_all(self._now)
             self._interrupted_phase = self._phase
             self._phase = Phase(self.phase, probes, probes.deadline, awaits_responses=False)
-        elif self._faults.wait.is_in_vain and watch.bound is not None and self.phase == PhaseName.FAULTS:
+        elif self._faults.wait.is_in_vain and self.phase == PhaseName.FAULTS:
             self._stop_requests()
 
     def _stop_requests(self) -> None:

@@ -34,6 +34,8 @@ class Single(durable_nodes.Server):
             self.bug == "no-writes" and is_first_start and ask.f == "write" and self.executed >= REQUESTS_UNTIL_DEADLOCK
         ):
             ctx.log("cannot extend the log")
+        elif self.bug == "locked-key" and is_first_start and (ask.f, ask.key) == ("write", "k7"):
+            ctx.log("the key is locked")
         elif self.bug == "no-restart" and not is_first_start:
             ctx.log("cannot read the log")
         elif not 0 < ctx.now - SILENCE_BEGINS < SILENCES.get(self.bug, 0):
@@ -160,7 +162,7 @@ single = System(
     deploy=deploy_single,
     servers=1,
     workloads=("read_write", "queue"),
-    bugs={name: Bug(name, name) for name in (*SILENCES, "deadlock", "no-restart", "no-writes", "crash")},
+    bugs={name: Bug(name, name) for name in (*SILENCES, "deadlock", "no-restart", "no-writes", "locked-key", "crash")},
     fault_model=model(kill=1, pause=1),
 )
 replicated = System(

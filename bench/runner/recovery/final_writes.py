@@ -1,9 +1,10 @@
 """Checks that every key accepts writes again after the faults. A few probes per client can miss a read-only shard.
 
-These writes follow the final reads. Earlier, they would overwrite lost values and repair diverged replicas.
+Most of these writes follow the final reads, because they would overwrite lost values and repair diverged replicas.
+A key whose latest write has failed is read and written earlier too, before a restart can unlock it.
 """
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Final
 
 from splitbrain.histories.event import Completion, Invocation
@@ -49,9 +50,15 @@ class FinalWrites:
         """Record that all faults have ended, which happens again after each fault of the recovery phase."""
         self._healed_at = now
 
-    def plan(self) -> Mapping[Value, Probe]:
-        """Return the probe of each key to write, after the final requests."""
-        return {key: write for key in self._unconfirmed_keys() if (write := self.write_factory(key))}
+    def of_failed_keys(self) -> dict[Value, Probe]:
+        """Return a probe for each key whose latest write did not succeed."""
+        return self._probes([key for key, time in self._written_at.items() if time is None])
+
+    def of_untried_keys(self) -> dict[Value, Probe]:
+        """Return a probe for each other key that has had no write since the last fault."""
+        return self._probes(
+            [key for key, time in self._written_at.items() if time is not None and time < self._healed_at]
+        )
 
     def write_factory(self, key: Value) -> Probe | None:
         first = self._write_to(key)
@@ -65,11 +72,8 @@ class FinalWrites:
 
         return attempts().__next__
 
-    def _unconfirmed_keys(self) -> list[Value]:
-        """Return the keys whose latest write did not succeed, and then those with no write after the last fault."""
-        failed = [key for key, time in self._written_at.items() if time is None]
-        untried = [key for key, time in self._written_at.items() if time is not None and time < self._healed_at]
-        return [*_evenly_spaced(failed, self._max_keys), *_evenly_spaced(untried, self._max_keys)]
+    def _probes(self, keys: Sequence[Value]) -> dict[Value, Probe]:
+        return {key: write for key in _evenly_spaced(keys, self._max_keys) if (write := self.write_factory(key))}
 
 
 def _evenly_spaced(keys: Sequence[Value], limit: int) -> Sequence[Value]:

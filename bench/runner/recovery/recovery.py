@@ -231,10 +231,11 @@ class Recovery:
         # Final reads that need time to `settle` compare the replicas, which a restart could bring up to date.
         faults = self._closing_faults.faults(first_fault_id, may_restart=not self._calls.settle)
         for fault in faults if self._calls.probes else ():
+            if last_fault is None and self._goes_on:
+                yield Phase(PhaseName.COMPARE, Each(()), self._deadline)
+                yield from self._write_keys(self._final_writes.of_failed_keys(), PhaseName.PROBES)
             if not self._goes_on:
                 break
-            if last_fault is None:
-                yield Phase(PhaseName.COMPARE, Each(()), self._deadline)
             last_fault = yield from self._closing_fault(fault, () if fault.until_served else reconnect)
         if self._goes_on and (last_fault or self._reads_first):
             # The final requests have few tries, so each client first finds the servers that have come back.
@@ -319,16 +320,26 @@ class Recovery:
 
         if not (self._promises and self._goes_on):
             return
-        if self.remaining_clients and (writes := self._final_writes.plan()):
-            first_thread = self._final_writes.last_served_thread
-            timeout = self._attempt_timeout if self._renews_sessions else self.bound
-            probes = AnyClientProbes(
-                [*writes.values()], first_thread, self.bound, timeout, keys=[*writes], backs_off=self._backs_off
-            )
-            self._requirements.append(_Requirement(probes))
-            yield Phase(PhaseName.WRITES, probes, probes.deadline, renews_sessions=lambda: probes.uses_all_clients)
+        writes = self._final_writes.of_failed_keys() | self._final_writes.of_untried_keys()
+        yield from self._write_keys(writes, PhaseName.WRITES)
         if calls._last_probes and self._goes_on:
             yield self._each_client(self._at_each_server(calls._last_probes, self._threads), name=PhaseName.LAST_PROBES)
+
+    def _write_keys(self, writes: Mapping[Value, Probe], name: PhaseName) -> Phases:
+        """Each key must accept its write from any client."""
+        if not (writes and self.remaining_clients):
+            return
+        probes = AnyClientProbes(
+            [*writes.values()],
+            self._final_writes.last_served_thread,
+            self.bound,
+            self._attempt_timeout if self._renews_sessions else self.bound,
+            keys=[*writes],
+            backs_off=self._backs_off,
+            key_reads=() if name == PhaseName.WRITES else self._key_reads,
+        )
+        self._requirements.append(_Requirement(probes))
+        yield Phase(name, probes, probes.deadline, renews_sessions=lambda: probes.uses_all_clients)
 
     # Their parts
 

@@ -53,7 +53,8 @@ class ServiceWait:
         total: The duration of all waits so far.
         extension: The part of it by which the fault phase is longer. Only a start extends a time that the user has set.
         slow_starts: For each start that had to be waited for, its time and that of the next success.
-        is_in_vain: Whether a wait that held faults back was given up. After any such wait, the run never waits again.
+        is_in_vain: Whether the wait has reached its limit, so that the ending must decide. Without a bound, or with the
+            user's schedule, the run goes on instead, and never waits again.
     """
 
     def __init__(self, setup: PreparedRun, watch: ProgressWatch, length: int | None) -> None:
@@ -132,8 +133,9 @@ class ServiceWait:
         elif self._watch.has_active_faults:
             self._calm_since = self._now
         elif self._now >= self._calm_since + self._limit:
-            self.is_in_vain = self.holds_faults
-            self.end()
+            self.is_in_vain = self.holds_faults and self._watch.bound is not None
+            if not self.is_in_vain:
+                self.end()
 
     def fault_began(self, unit: Unit) -> None:
         family = unit.fault.family

@@ -128,14 +128,15 @@ def test_clocks_jump_as_far_as_the_tolerance_allows():
     assert min(steps) < SECOND < max(steps) == 600 * SECOND
 
 
-def test_clients_write_again_only_after_the_last_absence():
+def test_clients_read_every_key_first_and_do_not_write_during_the_absences():
     result = run(first_with_outline(outages=4, writes_until=2))
     record, operations = result.record, result.history.operations
     _, second, *_ = (each.unit for each in plan_of(setup_of(result.test)).faults if each.outage)
     since = next(each.stopped for each in record.effects if each.unit == second)
-    until = max(each.stopped for each in record.effects if each.started > record.healed_at)
+    closing = [each for each in record.effects if each.started > record.healed_at]
+    until = closing[-1].stopped
     reads = list(takewhile(lambda each: each.f == "read", (each for each in operations if each.invoked > since)))
-    assert reads[-1].invoked >= until or reads[-1].completed >= until
+    assert {each.f for each in operations if closing[0].started <= each.invoked < until} == {"read"}
     assert {each.key for each in reads if each.invoked > record.healed_at} == {"x", "y", "z"}
     assert {each.f for each in operations if each.invoked >= until} == {"read", "write", "cas"}
 

@@ -105,7 +105,7 @@ def test_writes_form_chains(workload, operations):
 
 def test_the_ending_reads_every_written_key_needs_each_server_and_restarts_them():
     result = run("raft", workload="kv", servers=3, plan=walk("serve"))
-    *absences, restart = result.record.effects
+    *absences, restart, _, _ = result.record.effects
     assert sorted(each.targets for each in absences) == [("s1",), ("s2",), ("s3",)]
     assert sorted(restart.targets) == ["s1", "s2", "s3"]
     reads = [op for op in result.history if op.f == "get" and op.key == "x"]

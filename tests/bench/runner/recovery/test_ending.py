@@ -84,6 +84,14 @@ def test_writes_are_tested_before_the_restart_can_repair_them(reads_first):
     assert [effect.family for effect in result.record.effects] == ["pause"]
 
 
+def test_a_key_that_refuses_writes_is_tested_before_the_restart_can_unlock_it():
+    plan = Plan([], Outline("5s"), is_generated=True)
+    options = {"bug": "locked-key", "keys": 8, "clients": 1, "timeout": "50ms", "operations": 150}
+    result = run("silent_nodes:single", seed=1, plan=plan, **options)
+    assert "no write on key k7" in result.record.liveness.sentence
+    assert not result.record.faults_begun
+
+
 @pytest.mark.slow
 @pytest.mark.long_except("sharded-10", "three_copies-10")
 @pytest.mark.parametrize("count", [10, 100])

@@ -37,9 +37,10 @@ def test_no_kill_cures_a_deadlock():
     assert sum(any(fault.family == "kill" for fault in result.plan.faults) for result in deadlocked) >= 3
 
 
-def test_no_kill_cures_a_server_that_only_serves_reads():
+@pytest.mark.parametrize("length", [{"time": "6s"}, {"operations": 5000}])
+def test_no_kill_cures_a_server_that_only_serves_reads(length):
     plan = Plan([Fault(unit=0, family="kill", at="3s", lasts="100ms")], Outline("6s"), is_generated=True)
-    result = run("silent_nodes:single", seed=1, bug="no-writes", plan=plan, time="6s", rate=40)
+    result = run("silent_nodes:single", seed=1, bug="no-writes", plan=plan, rate=40, **length)
     assert "no write succeeded" in result.record.liveness.sentence
     assert not result.record.faults_begun
 
