@@ -137,7 +137,7 @@ def test_clients_read_every_key_first_and_do_not_write_during_the_absences():
     until = closing[-1].stopped
     reads = list(takewhile(lambda each: each.f == "read", (each for each in operations if each.invoked > since)))
     assert {each.f for each in operations if closing[0].started <= each.invoked < until} == {"read"}
-    assert {each.key for each in reads if each.invoked > record.healed_at} == {"x", "y", "z"}
+    assert {each.key for each in reads if each.invoked >= record.healed_at} == {"x", "y", "z"}
     assert {each.f for each in operations if each.invoked >= until} == {"read", "write", "cas"}
 
 
