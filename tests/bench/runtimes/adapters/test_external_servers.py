@@ -202,7 +202,7 @@ def test_a_server_that_ends_by_itself_is_a_crash_or_a_note(monkeypatch: pytest.M
     (crash,) = result.record.crashes
     assert (crash.node, crash.origin.error) == ("n1", "SIGKILL")
     assert any(crash.sentence in warning for warning in result.record.warnings) == excused
-    assert result.record.healed_at is not None
+    assert (result.record.healed_at is not None) == excused  # A crash that counts ends the run.
 
 
 @pytest.mark.slow
