@@ -85,7 +85,7 @@ def drive(
     """
     if not runner.has_begun:
         runner.expect_recovery(runtime.restart)  # the time that a server needs to restart
-        runner.begin(runtime.now if prepared.kind.is_deterministic else 0, runtime.status)
+        runner.begin(runtime.now if prepared.kind.is_deterministic else 0, runtime.first_start, runtime.status)
     try:
         if runner.script is not None:  # A lab case drives the whole run itself.
             runner.script(runner, runtime, prepared.test)

@@ -139,11 +139,15 @@ class Runner:
             recovery=self._recovery,
         )
 
-    def begin(self, now: int, status: Callable[[], ServerStatus] = ServerStatus) -> None:
-        """Start the run at this time on the runtime's clock instead of 0, because its nodes were not ready earlier."""
+    def begin(self, now: int, first_start: int = 0, status: Callable[[], ServerStatus] = ServerStatus) -> None:
+        """Start the run at this time on the runtime's clock instead of 0, because its nodes were not ready earlier.
+
+        `first_start` is the time that they needed before that clock's 0.
+        """
         self.has_begun = True
         self._started_at = self._now = now
         self._watch.status = status
+        self._faults.wait.longest_start = first_start + now
         self._faults.begin(now)
 
     def expect_recovery(self, recovery: int) -> None:

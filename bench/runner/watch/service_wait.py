@@ -52,6 +52,7 @@ class ServiceWait:
         since: When the current wait began.
         total: The duration of all waits so far.
         extension: The part of it by which the fault phase is longer. Only a start extends a time that the user has set.
+        longest_start: The longest time that the servers have needed to start.
         slow_starts: For each start that had to be waited for, its time and that of the next success.
         is_in_vain: Whether the wait has reached its limit, so that the ending must decide. Without a bound, or with the
             user's schedule, the run goes on instead, and never waits again.
@@ -60,7 +61,7 @@ class ServiceWait:
     def __init__(self, setup: PreparedRun, watch: ProgressWatch, length: int | None) -> None:
         model = setup.fault_model
         self.since: int | None = None
-        self.total = self.extension = 0
+        self.total = self.extension = self.longest_start = 0
         self.slow_starts: list[tuple[int, int]] = []
         self.is_in_vain = False
         self.holds_faults = setup.has_generated_faults and not setup.test.requests
@@ -89,10 +90,9 @@ class ServiceWait:
     @property
     def is_for_start(self) -> bool:
         """Whether the run waits for the first start, or for a restart of a system that starts slowly."""
-        if self.since is None or self._started_at is None or not self._awaits_success:
+        if self.since is None or self._started_at is None:
             return False
-        starts = (*self.slow_starts, (self._started_at, self._now))
-        return not self._latencies or any(end - start >= self._patience for start, end in starts)
+        return not self._latencies or max(self.longest_start, self._now - self._started_at) >= self._patience
 
     @property
     def pause(self) -> int:
@@ -104,7 +104,7 @@ class ServiceWait:
         """When to call `decide`, unless a fault or a response comes first."""
         if self.since is not None:
             return self._now + self.pause
-        due = self._unserved_from + self._patience
+        due = self._unserved_for_long_at
         return due if due > self._now and self._may_wait_for_clients else NEVER
 
     def begin(self, now: int) -> None:
@@ -174,9 +174,16 @@ class ServiceWait:
             return
         if self.is_for_start and self._started_at is not None:
             self.slow_starts.append((self._started_at, now))
+            self.longest_start = max(self.longest_start, now - self._started_at)
+            self.since = None  # A further wait begins with short pauses.
         if now < self._unserved_from or op.f not in self._latencies:  # A wait for a fault to end is no latency.
             self._latencies[op.f] = now - op.time
         self._unserved_from, self._started_at, self._awaits_success = NEVER, None, False
+
+    @property
+    def _unserved_for_long_at(self) -> int:
+        is_starting_slowly = self._started_at is not None and self.longest_start >= self._patience
+        return self._unserved_from + (0 if is_starting_slowly else self._patience)
 
     @property
     def _may_wait_for_clients(self) -> bool:
@@ -186,7 +193,7 @@ class ServiceWait:
 
     def _choose_what_to_await(self, due: Fault | None) -> None:
         self._awaits_success, self._awaits_write, self._awaited_threads = False, False, set()
-        if not self._may_wait_for_clients or (due is None and self._now < self._unserved_from + self._patience):
+        if not self._may_wait_for_clients or (due is None and self._now < self._unserved_for_long_at):
             return
         watch = self._watch
         status = watch.status()
@@ -194,7 +201,7 @@ class ServiceWait:
             return
         is_kill = due is not None and due.family in KILLS
         is_urgent = due is not None and (due.family in BLOCKING or not watch.has_active_faults)
-        self._awaits_success = self._now >= self._unserved_from + (0 if is_urgent else self._patience)
+        self._awaits_success = self._now >= (self._unserved_from if is_urgent else self._unserved_for_long_at)
         if is_kill and self._expects_responses and watch.bound is not None and not status.is_settling:
             self._awaits_write = self._has_failed_write and not watch.has_active_faults
             overdue = (thread for thread, time in self._overdue_at.items() if time <= self._now)
@@ -217,19 +224,18 @@ class RequestsWhileWaiting:
         self._wait = wait
         self._paced = paced
         self._source = source
-        self._next_at = 0
+        self._last_at = self._next_at = 0
         self._last_asked = paced
         self._generator_of: dict[int, Generator] = {}
         """The generator of each thread's latest operation."""
 
     def next(self, context: Context) -> Step:
-        is_waiting = self._wait.since is not None
-        if is_waiting and context.now < self._next_at:
+        if self._wait.since is not None and self._wait.since <= self._last_at and context.now < self._next_at:
             return Wait(self._next_at)
         self._last_asked = self._source if self._wait.is_for_start else self._paced
         step = self._last_asked.next(context)
-        if is_waiting and isinstance(step, Request):
-            self._next_at = context.now + self._wait.pause
+        if self._wait.since is not None and isinstance(step, Request):
+            self._last_at, self._next_at = context.now, context.now + self._wait.pause
         return step
 
     def update(self, update: Update) -> None:

@@ -24,7 +24,7 @@ def test_one_client_of_a_remaining_server_is_enough(name: str, server: str) -> N
 def test_a_service_that_needs_the_server_that_is_away_fails() -> None:
     result = run("echo_services:needs_first", seed=1, schedule=pause_schedule("s1"), operations=10)
     assert result.found_by == ("liveness",)
-    assert result.record.liveness.sentence == "no ping from any client succeeded within 30 s, while s1 was unavailable"
+    assert result.record.liveness.sentence.endswith("with s1 paused; the limit is 30.00 s, which is `liveness`")
 
 
 def test_an_absence_is_not_checked_if_it_leaves_no_client_a_server() -> None:

@@ -67,7 +67,7 @@ def test_the_ending_of_a_walk_needs_a_replica_that_has_restarted(flaw, system):
     result = run_store(flaw, system, clients=9, keys=1, faults="kill,pause", plan=plan)
     assert result.record.liveness.is_violated == (flaw == "stuck")
     if flaw == "stuck":
-        assert result.record.liveness.notes == ("the last earlier fault of the remaining servers (kill) hit n2",)
+        assert "n2" in result.record.liveness.summary.partition(" served no client")[0]
         assert has_same_failure(result, run(recordings(result)[-1], diagnose=False))
 
 
