@@ -5,6 +5,7 @@ from pathlib import Path
 from random import Random
 
 import pytest
+from msgspec.structs import replace
 from seed_search import first
 from setups import pinned_tests_of
 from stored_plans import stored
@@ -79,7 +80,8 @@ def test_other_tests_get_no_scenarios(options):
 def test_a_run_without_plan_json_replays_although_it_keeps_only_the_faults_that_began(tmp_path):
     system = str(BENCHMARKS / "correct_services" / "viewstamped.py")
     tests = (Test(system, seed=seed) for seed in seeds_with_scenarios(system, 40))
-    test = first(tests, lambda result: result.record.faults_begun < len(result.plan.faults) - 1).test
+    found = first(tests, lambda result: len(result.timing.due_at) < len(result.plan.faults) - 1)
+    test = replace(found.test, plan=replace(found.plan, is_generated=False))  # as in the releases without that file
     kept = run(test, tmp_path / "run")
     (kept.directory / "plan.json").unlink()
     plan = stored_plan(test, kept.directory)
