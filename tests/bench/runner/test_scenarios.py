@@ -80,7 +80,9 @@ def test_other_tests_get_no_scenarios(options):
 def test_a_run_without_plan_json_replays_although_it_keeps_only_the_faults_that_began(tmp_path):
     system = str(BENCHMARKS / "correct_services" / "viewstamped.py")
     tests = (Test(system, seed=seed) for seed in seeds_with_scenarios(system, 40))
-    found = first(tests, lambda result: len(result.timing.due_at) < len(result.plan.faults) - 1)
+    found = first(
+        tests, lambda each: each.record.faults_begun - len(each.timing.closing_faults) < len(each.plan.faults)
+    )
     test = replace(found.test, plan=replace(found.plan, is_generated=False))  # as in the releases without that file
     kept = run(test, tmp_path / "run")
     (kept.directory / "plan.json").unlink()
