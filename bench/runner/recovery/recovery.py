@@ -230,7 +230,8 @@ class Recovery:
         last_fault = None
         # Final reads that need time to `settle` compare the replicas, which a restart could bring up to date.
         faults = self._closing_faults.faults(first_fault_id, may_restart=not self._calls.settle)
-        for fault in faults if self._calls.probes else ():
+        checkable_faults = faults if self._calls.probes else ()
+        for fault in checkable_faults:
             if last_fault is None and self._goes_on:
                 yield Phase(PhaseName.COMPARE, Each(()), self._deadline)
                 yield from self._write_keys(self._final_writes.of_failed_keys(), PhaseName.PROBES)

@@ -127,8 +127,10 @@ class Availability:
 
     def suspects(self, away: Sequence[str]) -> tuple[str, ...]:
         """Name the remaining server that a fault has hit last. Among random faults, that would mean nothing."""
+        if not self._has_schedule:
+            return ()
         remaining = self._remaining(away)
-        for unit in reversed(self._ended if self._has_schedule else ()):
+        for unit in reversed(self._ended):
             hit = [name for name in unit.nodes or unit.chosen if name in remaining]
             if hit and (unit.nodes or unit.fault.family in STATES) and not unit.fault.until_served:
                 return (f"the last earlier fault of the remaining servers ({unit.fault.family}) hit {listed(hit)}",)
